@@ -27,6 +27,11 @@ export const defaultFiles = [
   "interop/mpmake",
 ].map((name) => `test/${name}.test.ts`);
 
+/** These boots would take CI past its hour. CI tests the same servers with clients in namespaces, and GRUB with Secure Boot. */
+export const releaseFiles = ["two-heads", "grub", "one-core/pxelinux", "one-core/ipv6"].map(
+  (name) => `test/boot/${name}.test.ts`,
+);
+
 const releaseSubjects: readonly Subject[] = ["packages", "upgrades", "vagrant", "tutorial"];
 
 const hasAny = (name: string, subjects: readonly Subject[] = []): boolean =>
@@ -37,6 +42,7 @@ export function levelOf(name: string): Level {
   if (name.endsWith(".soak.test.ts")) return "soak";
   if (name.endsWith(".full.test.ts")) return hasAny(name, releaseSubjects) ? "release" : "full";
   if (/^(?:static|test\/unit)\//.test(name)) return "quick";
+  if (releaseFiles.includes(name)) return "release";
   return defaultFiles.includes(name) ? "default" : "ci";
 }
 
@@ -46,7 +52,7 @@ const isInLevel = (name: string, level: Level): boolean =>
 /** Returns true if the file runs with its long scenarios, which files of the lower levels declare with `longTest`. */
 export function runsLong(name: string, { level, subjects, patterns }: Selection): boolean {
   if (levelOf(name) === "quick") return false;
-  if (level === "full" || !isInLevel(name, "ci")) return true;
+  if (level === "full" || /\.(?:full|soak)\.test\.ts$/.test(name)) return true;
   return (
     hasAny(name, subjects) || (level === "release" && (patterns.length > 0 || hasAny(name, releaseSubjects)))
   );

@@ -13,9 +13,10 @@ release, and one boot in QEMU that runs a job.
 
 Levels:
   --quick     only the static checks and the unit tests, as scripts/check runs them without root
-  --ci        the default run, and all other short tests
-  --release   --ci, and the long tests of the packages, upgrades, Vagrant and the tutorial
-  --full      --ci, and the long tests of all subjects
+  --ci        the default run, and most other short tests
+  --release   --ci, the remaining boots, and the long tests of the packages, upgrades, Vagrant and
+              the tutorial
+  --full      --release, and the long tests of all subjects
   --soak      only the endurance tests and the tests of the benchmark
 
 Options:

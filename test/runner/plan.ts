@@ -91,8 +91,8 @@ const arm64: { test: string; jobs: readonly Job[] } = {
  */
 const suites = [
   { files: "test/compat/**", step: "compatibility", cores: 1, needs: [] },
-  { files: "test/interop/**", step: "real clients", cores: 0.5, needs: [] },
   { files: "test/fuzz/**", step: "fuzz", cores: 1, needs: [] },
+  { files: "test/interop/**", step: "real clients", cores: 0.5, needs: [] },
   { files: "test/unit/**", step: "unit tests", cores: 0.5, needs: [] },
   { files: "test/boot/*", step: "boots", cores: 2, needs: imageNames },
   { files: "test/boot/one-core/*", step: "boots", cores: 1, needs: imageNames },

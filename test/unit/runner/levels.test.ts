@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { basename, join } from "node:path";
 import { test } from "node:test";
-import { defaultFiles } from "../../runner/levels.ts";
+import { defaultFiles, releaseFiles } from "../../runner/levels.ts";
 import { parseOptions } from "../../runner/options.ts";
 import { planRun } from "../../runner/plan.ts";
 import { hasSubject, subjectNames } from "../../runner/subjects.ts";
@@ -20,8 +20,8 @@ test("the default run adds its listed files and one image to the quick run", () 
   assert.deepEqual(namesOf(plan()), expected.toSorted());
 });
 
-test("CI runs every short file, --full adds the long ones, and only --soak runs the rest", () => {
-  assert.deepEqual(filesOf("--ci"), without(/\.(?:full|soak)\./));
+test("CI runs every short file but the release's boots, --full adds the long ones, and only --soak runs the rest", () => {
+  assert.deepEqual([...filesOf("--ci"), ...releaseFiles].toSorted(), without(/\.(?:full|soak)\./));
   assert.deepEqual(longOnes("--ci"), []);
   assert.deepEqual(filesOf("--full"), without(/\.soak\./));
   assert.deepEqual([...filesOf("--full"), ...filesOf("--soak")].toSorted(), files);
@@ -31,12 +31,14 @@ test("no file has a suffix that the runner does not know, which would put it in 
   assert.deepEqual(without(/\/[^./]+(?:\.full|\.soak)?\.test\.ts$/), []);
 });
 
-test("--release adds the long tests of packages, upgrades, Vagrant and the tutorial to CI", () => {
-  assert.deepEqual(filesOf("--release"), filesOf("--ci", "--subject", "packages,upgrades,vagrant,tutorial"));
+test("--release adds its boots and the long tests of packages, upgrades, Vagrant and the tutorial to CI", () => {
+  const subjects = filesOf("--ci", "--subject", "packages,upgrades,vagrant,tutorial");
+  assert.deepEqual(filesOf("--release"), [...subjects, ...releaseFiles].toSorted());
   const long = longOnes("--release");
   for (const name of ["package.full", "pair-upgrade.full", "replay", "vagrant.full", "walk-through.full"])
     assert.ok(long.includes(name), name);
-  for (const name of ["rack", "arm64.full", "mishaps.soak"]) assert.ok(!long.includes(name), name);
+  for (const name of ["rack", "two-heads", "arm64.full", "mishaps.soak"])
+    assert.ok(!long.includes(name), name);
 });
 
 test("every file beyond the unit tests has a subject, and every subject has a file", () => {
