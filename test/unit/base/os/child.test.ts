@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { execa } from "execa";
 import { type Child, children, readRecord } from "../../../../server/base/os/child.ts";
+import { readOrEmpty } from "../../../../server/base/os/files.ts";
 import { identify, isRunning, signalProcess } from "../../../../server/base/os/processes.ts";
 import type { Launch } from "../../../../server/base/os/program.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
@@ -12,6 +13,8 @@ import { until } from "../../../support/until.ts";
 
 const patienceMs = 60_000;
 const idle = "echo up; while :; do sleep 1; done";
+/** This script starts no child, which would have the same command line until it executes its program. */
+const alone = "kill -STOP $$";
 
 function scene(t: TestContext) {
   const directory = temporaryDirectory(t);
@@ -24,8 +27,15 @@ function scene(t: TestContext) {
   };
   return {
     survival,
-    survivor: async (script: string) =>
-      ending(await children.startSurvivor(shell(script), survival, "digest")),
+    survivor: async (script: string) => {
+      const child = ending(await children.startSurvivor(shell(script), survival, "digest"));
+      // A start returns during execve, and the kernel shows the command line only at its end.
+      await until(
+        "the process has its command line",
+        () => readOrEmpty(`/proc/${child.process.pid}/cmdline`) !== "" || !isRunning(child.process),
+      );
+      return child;
+    },
     attached: async (script: string, more: Partial<Launch> = {}) =>
       ending(await children.startAttached({ ...shell(script), ...more })),
     find: () => children.findSurvivor(survival),
@@ -58,7 +68,7 @@ test("the next head finds the process and can end it", async (t) => {
 
 test("a process is found even if its head was killed before it recorded the PID", async (t) => {
   const { survivor, find, rewrite } = scene(t);
-  const child = await survivor("kill -STOP $$");
+  const child = await survivor(alone);
   rewrite({ process: undefined });
   assert.deepEqual(find()?.child.process, child.process);
 });
@@ -125,7 +135,7 @@ test("an attached process is stopped by the end of its input, with SIGTERM unles
 test("a process is supervised and found even if its PID cannot be recorded", async (t) => {
   const { survivor, find, survival } = scene(t);
   const directory = dirname(survival.record);
-  const starting = survivor("sleep 5; exit");
+  const starting = survivor(alone);
   // The first record has been written by now. The second write fails, as it can on a full disk.
   renameSync(directory, `${directory}.away`);
   const child = await starting;
