@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import { imageFiles, writeTree } from "../support/node-root.ts";
+import { imageFiles, writeTree } from "../support/nodes/node-root.ts";
 import type { Head } from "./head.ts";
 import { network, onCore, type Workplace } from "./workplace.ts";
 

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
 import { type Farm, type FarmName, startFarm } from "./compile-farms.ts";
 import type { Bench } from "./measuring.ts";
 import { ProcessorShares } from "./processor-share.ts";

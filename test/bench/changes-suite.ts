@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { appendFileSync, copyFileSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { accountsFile } from "../../common/accounts.ts";
-import { writeTree } from "../support/node-root.ts";
+import { writeTree } from "../support/nodes/node-root.ts";
 import { type Head, nodeRange, prepareHead } from "./head.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { ours, type Row, type Unit } from "./report.ts";

@@ -2,7 +2,7 @@ import { LoadTable } from "../../agent/gossip/table.ts";
 import type { PlacementMember } from "../../agent/placement/deps.ts";
 import { Placement } from "../../agent/placement/placement.ts";
 import { idleLoad } from "../simulate-cluster/cluster.ts";
-import { someEntry, wireEntries } from "../support/gossip-entries.ts";
+import { someEntry, wireEntries } from "../support/cluster/gossip-entries.ts";
 
 const batches = 100;
 const perBatch = 50;

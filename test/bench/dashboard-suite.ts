@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { loadavg } from "node:os";
 import { join } from "node:path";
-import { launchBrowser, openPage, screenshot } from "../support/browser.ts";
-import { startReportingNodes } from "../support/reporting-nodes.ts";
+import { launchBrowser, openPage, screenshot } from "../support/head/browser.ts";
+import { startReportingNodes } from "../support/netboot/reporting-nodes.ts";
 import { firstNodeMac, type Head, prepareHead } from "./head.ts";
 import { writeImage } from "./image.ts";
 import { loadDhcp } from "./loads.ts";

@@ -1,8 +1,8 @@
 // Runs on a client: `failover-driver.ts RELAY SERVER [NFS-FILE]`. It prints the time of each lease and of each NFS read.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Ipv4 } from "../../server/base/lib/ipv4.ts";
-import { DhcpLoad } from "../support/dhcp-load.ts";
-import { fileHandle, readByHandle } from "../support/nfs-client.ts";
+import { DhcpLoad } from "../support/dhcp/dhcp-load.ts";
+import { fileHandle, readByHandle } from "../support/nfs/nfs-client.ts";
 
 const [relay, server, file] = process.argv.slice(2) as [Ipv4, Ipv4, string | undefined];
 const print = (service: string): void => void process.stdout.write(`${service} ${Date.now()}\n`);

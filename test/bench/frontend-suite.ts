@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { FrontendRack, headAddress } from "../support/frontend-rack.ts";
-import { startLoad } from "../support/open-load.ts";
-import { until } from "../support/until.ts";
+import { FrontendRack, headAddress } from "../support/frontend/frontend-rack.ts";
+import { startLoad } from "../support/frontend/open-load.ts";
+import { until } from "../support/general/until.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { ours, type Row } from "./report.ts";
 import { WebNodes } from "./web-nodes.ts";

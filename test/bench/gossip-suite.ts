@@ -9,8 +9,8 @@ import {
   measureFalseDeaths,
   measureTraffic,
 } from "../simulate-cluster/measures.ts";
-import { GossipProcess, gossipClients, writeMembership } from "../support/gossip-rack.ts";
-import { withRack } from "../support/netns.ts";
+import { GossipProcess, gossipClients, writeMembership } from "../support/cluster/gossip-rack.ts";
+import { withRack } from "../support/network/netns.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { ours, type Row } from "./report.ts";
 import { pause } from "./workplace.ts";

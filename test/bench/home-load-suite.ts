@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import { digestsBelow } from "../support/small-project.ts";
+import { digestsBelow } from "../support/jobs/small-project.ts";
 import {
   agentPrograms,
   build,

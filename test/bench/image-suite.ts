@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { execa } from "execa";
 import { createImageCatalog } from "../../server/nodes/image/versions.ts";
-import { command, imageStore } from "../support/boot-lab.ts";
+import { command, imageStore } from "../support/lab/boot-lab.ts";
 import { cachedImageArchive } from "./image-archive.ts";
 import { benchImage } from "./lab-boots.ts";
 import { type Bench, Measurements } from "./measuring.ts";

@@ -1,6 +1,6 @@
 import { type Format, formats } from "../../server/admin/import/formats.ts";
 import { writeCluster } from "../../server/state/inventory/file/write-cluster.ts";
-import { generatedFile, importTexts } from "../support/importing.ts";
+import { generatedFile, importTexts } from "../support/inventory/importing.ts";
 import { Measurements } from "./measuring.ts";
 import { ours, type Row } from "./report.ts";
 

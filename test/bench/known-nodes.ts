@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { afterReport } from "../../server/netboot/boot/initrd-record.ts";
-import { deviceAliases } from "../support/whole-initrd.ts";
+import { deviceAliases } from "../support/images/whole-initrd.ts";
 import { firstNodeMac } from "./head.ts";
 
 /** These stand for three generations of servers. Each has a SATA and a USB controller besides its NICs. */

@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { goal, ours, type Row } from "./report.ts";
 import { type SshNode, startSsh } from "./ssh-node.ts";

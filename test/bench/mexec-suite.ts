@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
 import { startFarm } from "./compile-farms.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { goal, ours, type Row } from "./report.ts";

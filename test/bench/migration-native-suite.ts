@@ -2,10 +2,14 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import { criuCommand } from "../support/criu-image.ts";
-import { assertUnmovedOutput, compileMigrationJob, killMigratables } from "../support/migration-job.ts";
-import { createMigrationRack, type MigrationRack } from "../support/migration-rack.ts";
-import { until } from "../support/until.ts";
+import { criuCommand } from "../support/images/criu-image.ts";
+import {
+  assertUnmovedOutput,
+  compileMigrationJob,
+  killMigratables,
+} from "../support/migration/migration-job.ts";
+import { createMigrationRack, type MigrationRack } from "../support/migration/migration-rack.ts";
+import { until } from "../support/general/until.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { ours, type Row } from "./report.ts";
 

@@ -1,7 +1,7 @@
-import { type BootLab, bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
-import { criuImage } from "../support/criu-image.ts";
-import { labJobs } from "../support/lab-jobs.ts";
-import { compileMigrationJob, killMigratables } from "../support/migration-job.ts";
+import { type BootLab, bootLab, eventually, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
+import { criuImage } from "../support/images/criu-image.ts";
+import { labJobs } from "../support/lab/lab-jobs.ts";
+import { compileMigrationJob, killMigratables } from "../support/migration/migration-job.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { ours, type Row } from "./report.ts";
 

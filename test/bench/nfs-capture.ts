@@ -1,4 +1,4 @@
-import { readSegments, type Segment } from "../support/pcap.ts";
+import { readSegments, type Segment } from "../support/network/pcap.ts";
 
 /** One RPC call and its reply, each without the record mark. */
 export type RpcExchange = { call: Buffer; reply: Buffer };

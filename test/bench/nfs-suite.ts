@@ -1,8 +1,8 @@
 import { mkdirSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { execa } from "execa";
-import { type BootLab, bootLab, checkout, eventually, expectSuccess } from "../support/boot-lab.ts";
-import { asUserIn, createPrivateDirectory } from "../support/same-files.ts";
+import { type BootLab, bootLab, checkout, eventually, expectSuccess } from "../support/lab/boot-lab.ts";
+import { asUserIn, createPrivateDirectory } from "../support/jobs/same-files.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { ours, type Row } from "./report.ts";
 

@@ -11,8 +11,8 @@ import { applyDelta } from "../../common/delta.ts";
 import type { Membership } from "../../common/membership.ts";
 import { type InstalledFiles, installedFile } from "../../common/updates.ts";
 import { readArchive } from "../../server/testbed/simulate/overlay-archive.ts";
-import { layRoot } from "../support/node-root.ts";
-import { runSimulatedAgent } from "../support/simulated-agent.ts";
+import { layRoot } from "../support/nodes/node-root.ts";
+import { runSimulatedAgent } from "../support/nodes/simulated-agent.ts";
 import { SharedMemberList } from "./shared-member-list.ts";
 
 /** What a change must bring to every node, or `only` to the one with that index. */

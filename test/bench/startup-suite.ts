@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { buildDeb, installWithNpm, unpackDeb } from "../support/installed.ts";
+import { buildDeb, installWithNpm, unpackDeb } from "../support/installation/installed.ts";
 import { prepareHead } from "./head.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { ours, type Row } from "./report.ts";

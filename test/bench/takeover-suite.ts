@@ -5,7 +5,7 @@ import { bootSteps } from "../../server/state/model/phase.ts";
 import { defaultTakeoverMs, memberFiles, readMembership } from "../../server/standby/membership.ts";
 import { labNetwork } from "../../server/testbed/lab/addresses.ts";
 import { labMembers, memberPaths } from "../../server/testbed/lab/paths.ts";
-import { type BootLab, bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
+import { type BootLab, bootLab, eventually, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
 import { imageNames } from "./arguments.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { goal, ours, type Row } from "./report.ts";

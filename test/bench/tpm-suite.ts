@@ -1,4 +1,4 @@
-import { bootLab, expectSuccess, imageStore } from "../support/boot-lab.ts";
+import { bootLab, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
 import { benchImage } from "./lab-boots.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { ours, type Row } from "./report.ts";

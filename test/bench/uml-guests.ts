@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { execa } from "execa";
-import { createRack, type Rack } from "../support/netns.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
 import type { Bench } from "./measuring.ts";
 import { ProcessorShares } from "./processor-share.ts";
 

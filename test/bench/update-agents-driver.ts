@@ -9,9 +9,9 @@ import { connectHead } from "../../agent/session/head-client.ts";
 import { runProgram } from "../../agent/lib/run-program.ts";
 import { Updater } from "../../agent/updates/updater.ts";
 import { reportIntervalMs } from "../../common/contract.ts";
-import { layRoot } from "../support/node-root.ts";
-import { privateOverlay } from "../support/private-overlay.ts";
-import { runSimulatedAgent } from "../support/simulated-agent.ts";
+import { layRoot } from "../support/nodes/node-root.ts";
+import { privateOverlay } from "../support/netboot/private-overlay.ts";
+import { runSimulatedAgent } from "../support/nodes/simulated-agent.ts";
 import { firstNodeMac } from "./head.ts";
 
 /**

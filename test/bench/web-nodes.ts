@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { execa, type ResultPromise } from "execa";
-import type { FrontendRack } from "../support/frontend-rack.ts";
-import { until } from "../support/until.ts";
+import type { FrontendRack } from "../support/frontend/frontend-rack.ts";
+import { until } from "../support/general/until.ts";
 import { ProcessorShares } from "./processor-share.ts";
 
 type Work = "web" | "batch";

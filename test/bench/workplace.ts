@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { execa, type ResultPromise } from "execa";
-import { createRack, type Rack } from "../support/netns.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
 
 /** The addresses of every bench: a /13 has room for the largest inventory beside the pool. */
 export const network = {

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { probes } from "../../server/testbed/lab/kvm-probe.ts";
-import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
-import { labJobs } from "../support/lab-jobs.ts";
-import { jobUser } from "../support/migration-job.ts";
-import { scaled, timeLimit } from "../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
+import { labJobs } from "../support/lab/lab-jobs.ts";
+import { jobUser } from "../support/migration/migration-job.ts";
+import { scaled, timeLimit } from "../support/general/time-limit.ts";
 
 /** An x86-64 node and an arm64 node boot `debian-13` under one head. A U-Boot board joins them last. The tests run in order. */
 const cluster = bootLab(`arm64-${process.pid}`);

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
-import { criuImage } from "../support/criu-image.ts";
-import { asUserIn, createPrivateDirectory, installSameFiles, tools } from "../support/same-files.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
+import { criuImage } from "../support/images/criu-image.ts";
+import { asUserIn, createPrivateDirectory, installSameFiles, tools } from "../support/jobs/same-files.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 import { frontendTests } from "./balancing/frontend.ts";
 import { migrationTests } from "./balancing/migration.ts";
 import { namespaceTests } from "./balancing/namespaces.ts";

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import type { Row } from "../bench/report.ts";
-import { checkout } from "../support/boot-lab.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { checkout } from "../support/lab/boot-lab.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 test(
   "the storm replays every NFS request for the root that real boots have sent",

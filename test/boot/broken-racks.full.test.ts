@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkout, imageStore } from "../support/boot-lab.ts";
+import { checkout, imageStore } from "../support/lab/boot-lab.ts";
 import { bootedRacks, longSelfTest } from "../support/broken-racks/booted-faults.ts";
 import { failuresOf, trunkTitle } from "../support/broken-racks/catalogue.ts";
 import { runHealthy, runRack } from "../support/broken-racks/run.ts";
 import { runTrunkRack } from "../support/broken-racks/trunk-guest.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 const product = { checkout, images: imageStore };
 

@@ -2,10 +2,15 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import { bootLab, eventually, expectSuccess } from "../support/boot-lab.ts";
-import { type PrivateStore, storeWithPackages } from "../support/private-store.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { takeCompilations, toolPackages, toolProjects, writeToolProject } from "../support/tool-projects.ts";
+import { bootLab, eventually, expectSuccess } from "../support/lab/boot-lab.ts";
+import { type PrivateStore, storeWithPackages } from "../support/images/private-store.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import {
+  takeCompilations,
+  toolPackages,
+  toolProjects,
+  writeToolProject,
+} from "../support/jobs/tool-projects.ts";
 import { testTaskLists } from "./build-tools/task-lists.ts";
 
 /** A user builds with `mpmake --run` on n001, in a home directory that both nodes mount over NFS. */

@@ -6,15 +6,15 @@ import { execa } from "execa";
 import { machinePaths } from "../../server/testbed/lab/paths.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { provisionCommand } from "../../server/paths.ts";
-import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { startIpmiSimulator } from "../support/ipmi-simulator.ts";
-import { installAsBuilder, labBuild, writeProgram } from "../support/lab-build.ts";
-import { labParts } from "../support/lab-part.ts";
-import { stopHead } from "../support/lab-root.ts";
-import { longTest } from "../support/long-test.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { startIpmiSimulator } from "../support/hardware/ipmi-simulator.ts";
+import { installAsBuilder, labBuild, writeProgram } from "../support/lab/lab-build.ts";
+import { labParts } from "../support/lab/lab-part.ts";
+import { stopHead } from "../support/lab/lab-root.ts";
+import { longTest } from "../support/general/long-test.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 import { testRootFile } from "./busybox/root-file.ts";
 
 /** The image without systemd: n001 has its root by NFS, n002 in its memory. Booted once, side by side. */

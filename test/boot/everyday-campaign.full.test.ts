@@ -1,8 +1,8 @@
 import { test } from "node:test";
 import { runCampaign } from "../support/everyday-campaign/campaign.ts";
 import { labSite } from "../support/everyday-campaign/lab-site.ts";
-import { testSeed } from "../support/seed.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { testSeed } from "../support/general/seed.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 test(
   "40 everyday tasks harm neither of two booted nodes, nor the RAID of one",

@@ -3,12 +3,12 @@ import { appendFileSync, cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
-import { bootLab, checkout, eventually, expectSuccess } from "../support/boot-lab.ts";
-import { documentedBlocks } from "../support/documented-commands.ts";
-import { labFileServer } from "../support/lab-file-server.ts";
-import { storeOnBase } from "../support/private-store.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bootLab, checkout, eventually, expectSuccess } from "../support/lab/boot-lab.ts";
+import { documentedBlocks } from "../support/installation/documented-commands.ts";
+import { labFileServer } from "../support/lab/lab-file-server.ts";
+import { storeOnBase } from "../support/images/private-store.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 /** Runs the commands of docs/example-site.md. Each test continues from the one before. */
 const { name, paths, lab, on, provision, waitForPhase } = bootLab();

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
-import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 // n002 is the file server, with the kernel's NFS server. n001 mounts from it. The Kerberos KDC runs beside the lab's head.
 

@@ -5,11 +5,11 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import type { ServiceResponse } from "../../server/state/model/responses/services.ts";
-import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
-import { writeCertificate } from "../support/certificates.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
+import { writeCertificate } from "../support/general/certificates.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 const { lab, on, json, provision, paths, waitForPhase } = bootLab();
 const nodes = ["n001", "n002", "n003"];

@@ -6,9 +6,9 @@ import { execa } from "execa";
 import type { EventsResponse } from "../../server/state/model/responses/events.ts";
 import type { ImageChangeResponse, ImagesResponse } from "../../server/state/model/responses/images.ts";
 import type { RenderResponse } from "../../server/state/model/responses/boots.ts";
-import { bootLab, expectSuccess } from "../support/boot-lab.ts";
-import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bootLab, expectSuccess } from "../support/lab/boot-lab.ts";
+import { type BrokenImages, brokenImages, removeOldStores } from "../support/images/broken-images.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 /**
  * Two versions of one image; n001 has its root in memory, and a bond; n002 by NFS, boots by UEFI from its second port, and is the canary. Booted once,

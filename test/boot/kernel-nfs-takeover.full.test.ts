@@ -14,10 +14,10 @@ import { exportsOf, rootFileMount } from "../../server/netboot/nfs/exports.ts";
 import { PortableRoots } from "../../server/netboot/nfs/portable-roots.ts";
 import { run } from "../../server/base/os/processes.ts";
 import { inNamespace } from "../../server/state/host/namespace.ts";
-import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
-import { bundleDriver, jsonAfter, runInGuest } from "../support/nfs-guest.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { startUncachedReads } from "../support/uncached-reads.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
+import { bundleDriver, jsonAfter, runInGuest } from "../support/nfs/nfs-guest.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { startUncachedReads } from "../support/lab/uncached-reads.ts";
 
 const address = "10.77.0.250" as Ipv4;
 

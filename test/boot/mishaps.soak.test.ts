@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { incidentText } from "../../common/incidents.ts";
-import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
-import { labJobs } from "../support/lab-jobs.ts";
-import { seededRandom, testSeed } from "../support/seed.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
+import { labJobs } from "../support/lab/lab-jobs.ts";
+import { seededRandom, testSeed } from "../support/general/seed.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 import { type Mishap, mishapsOf, useSettableClock } from "./mishaps/mishaps.ts";
 
 const rack = bootLab();

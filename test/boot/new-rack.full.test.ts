@@ -14,9 +14,9 @@ import {
   imageStore,
   machineBefore,
   tracesOf,
-} from "../support/boot-lab.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { timeLimit } from "../support/time-limit.ts";
+} from "../support/lab/boot-lab.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 const before = machineBefore();
 const { lab, on, paths, provision, nodeOf, waitForPhase } = bootLab();

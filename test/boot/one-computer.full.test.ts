@@ -5,9 +5,9 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { sourceOf } from "../bench/sources.ts";
 import { cacheDirectory } from "../bench/workplace.ts";
-import { bootLab, checkout, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
-import { labBuild, writeProgram } from "../support/lab-build.ts";
-import { scaled } from "../support/time-limit.ts";
+import { bootLab, checkout, eventually, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
+import { labBuild, writeProgram } from "../support/lab/lab-build.ts";
+import { scaled } from "../support/general/time-limit.ts";
 
 /**
  * Diskless nodes with one processor each, booted once: four, and a program that is made up. By hand, `ONE_COMPUTER=6` has so many of them build

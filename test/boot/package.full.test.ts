@@ -5,10 +5,10 @@ import { join, resolve } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { labKernelArguments } from "../../server/testbed/lab/kernel-arguments.ts";
-import { imageStore } from "../support/boot-lab.ts";
-import { treeChanges } from "../support/file-tree.ts";
-import { headAddress, HeadVm, nodeAddress, nodeMac } from "../support/head-vm.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { imageStore } from "../support/lab/boot-lab.ts";
+import { treeChanges } from "../support/general/file-tree.ts";
+import { headAddress, HeadVm, nodeAddress, nodeMac } from "../support/installation/head-vm.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 /** The life of the Debian package on a Debian 13 head with systemd as PID 1. Each test continues from the one before. */
 const directory = mkdtempSync(join(tmpdir(), "provision-package-"));

@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 const rack = bootLab();
 const { lab, provision, paths, eventsOf, waitForPhase } = rack;

@@ -4,9 +4,9 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import type { EventsResponse } from "../../server/state/model/responses/events.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
-import { bootLab, expectSuccess } from "../support/boot-lab.ts";
-import { foreignServer, startDnsmasq } from "../support/foreign-dhcp.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bootLab, expectSuccess } from "../support/lab/boot-lab.ts";
+import { foreignServer, startDnsmasq } from "../support/dhcp/foreign-dhcp.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 /**
  * Two machines, one with BIOS and one with UEFI, on a network where dnsmasq gives out the addresses and the lab's head

@@ -3,10 +3,10 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { EventResponse } from "../../server/state/model/responses/events.ts";
-import { imageStore } from "../support/boot-lab.ts";
-import { eventsUntil, startFirmwareMachine } from "../support/firmware-machine.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { createRack } from "../support/netns.ts";
+import { imageStore } from "../support/lab/boot-lab.ts";
+import { eventsUntil, startFirmwareMachine } from "../support/netboot/firmware-machine.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { createRack } from "../support/network/netns.ts";
 import {
   cacheAddress,
   cacheName,
@@ -14,9 +14,9 @@ import {
   configureCache,
   isVerified,
   startCache,
-} from "../support/rack-cache.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
+} from "../support/netboot/rack-cache.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 const print = (event: EventResponse): string =>
   "via" in event ? `${event.kind} ${event.cache ?? "head"}` : event.kind;

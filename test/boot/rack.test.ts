@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { EventsResponse } from "../../server/state/model/responses/events.ts";
-import { bootLab, expectSuccess, machineBefore, namespaceInode, tracesOf } from "../support/boot-lab.ts";
-import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
-import { labParts } from "../support/lab-part.ts";
-import { fullRun } from "../support/long-test.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bootLab, expectSuccess, machineBefore, namespaceInode, tracesOf } from "../support/lab/boot-lab.ts";
+import { type BrokenImages, brokenImages, removeOldStores } from "../support/images/broken-images.ts";
+import { labParts } from "../support/lab/lab-part.ts";
+import { fullRun } from "../support/general/long-test.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 import { testAccounts } from "./rack/accounts.ts";
 import { testAdministration } from "./rack/administration.ts";
 import { testAgentCpus } from "./rack/agent-cpus.ts";

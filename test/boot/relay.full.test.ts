@@ -4,10 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import type { EventResponse } from "../../server/state/model/responses/events.ts";
-import { eventsUntil, type FirmwareMachine, startFirmwareMachine } from "../support/firmware-machine.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { createRack, type Rack } from "../support/netns.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import {
+  eventsUntil,
+  type FirmwareMachine,
+  startFirmwareMachine,
+} from "../support/netboot/firmware-machine.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 /**
  * Machines that reach the head only through a router with ISC's dhcrelay, which adds option 82 and brings back only replies

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import type { RolloutResponse } from "../../server/state/model/responses/rollouts.ts";
-import { bootLab, expectSuccess } from "../support/boot-lab.ts";
-import { assertKexecBoot, currentBoot, waitUntilJoined } from "../support/kexec-boot.ts";
-import { type PrivateStore, privateStore } from "../support/private-store.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bootLab, expectSuccess } from "../support/lab/boot-lab.ts";
+import { assertKexecBoot, currentBoot, waitUntilJoined } from "../support/lab/kexec-boot.ts";
+import { type PrivateStore, privateStore } from "../support/images/private-store.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 const rack = bootLab();
 const { lab, on, json, provision, nodeOf } = rack;

@@ -6,11 +6,11 @@ import { after, type TestContext, test } from "node:test";
 import { execa } from "execa";
 import { readSite } from "../../server/cli/site-directory.ts";
 import { HeadClient } from "../../server/cli/client.ts";
-import { bootLab, checkout, eventually, expectSuccess } from "../support/boot-lab.ts";
-import { documentedBlocks } from "../support/documented-commands.ts";
-import { storeOnBase } from "../support/private-store.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bootLab, checkout, eventually, expectSuccess } from "../support/lab/boot-lab.ts";
+import { documentedBlocks } from "../support/installation/documented-commands.ts";
+import { storeOnBase } from "../support/images/private-store.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 const { paths, lab, on, json, provision, waitForPhase } = bootLab();
 const store = await storeOnBase("example-site");

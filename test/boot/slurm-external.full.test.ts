@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { inNamespace } from "../../server/state/host/namespace.ts";
-import { bootLab, eventually, expectSuccess } from "../support/boot-lab.ts";
-import { siteController } from "../support/site-controller.ts";
-import { slurmStore } from "../support/slurm-rack.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess } from "../support/lab/boot-lab.ts";
+import { siteController } from "../support/slurm/site-controller.ts";
+import { slurmStore } from "../support/slurm/slurm-rack.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 test(
   "a lab node runs a job of a separate slurmctld, and a reboot waits for it",

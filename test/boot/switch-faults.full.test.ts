@@ -3,8 +3,8 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { bootLab, checkout, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bootLab, checkout, eventually, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 /** Three diskless nodes of the example cabinet run `busybox`, which has the kernel, the initrd and the NFS root of `debian-13`. */
 const { lab, on, paths, nodeOf, provision, status, waitForPhase } = bootLab();

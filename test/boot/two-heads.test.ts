@@ -18,14 +18,14 @@ import {
   imageStore,
   machineBefore,
   tracesOf,
-} from "../support/boot-lab.ts";
-import { cachedCompilerEnv } from "../support/cached-compiler.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { withLabLogs } from "../support/lab-logs.ts";
-import { longTest } from "../support/long-test.ts";
-import { scaled, timeLimit } from "../support/time-limit.ts";
-import { setRunning } from "../support/time-slices.ts";
-import { startUncachedReads, type UncachedReads } from "../support/uncached-reads.ts";
+} from "../support/lab/boot-lab.ts";
+import { cachedCompilerEnv } from "../support/jobs/cached-compiler.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { withLabLogs } from "../support/lab/lab-logs.ts";
+import { longTest } from "../support/general/long-test.ts";
+import { scaled, timeLimit } from "../support/general/time-limit.ts";
+import { setRunning } from "../support/lab/time-slices.ts";
+import { startUncachedReads, type UncachedReads } from "../support/lab/uncached-reads.ts";
 
 // Each head compiles mexec.
 Object.assign(process.env, cachedCompilerEnv);

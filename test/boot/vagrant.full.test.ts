@@ -6,10 +6,14 @@ import { after, before, describe, it, type TestContext } from "node:test";
 import { execa } from "execa";
 import { renderConfigFile } from "../../server/state/config/template.ts";
 import { provisionCommand } from "../../server/paths.ts";
-import { createLibvirtHost, type HostCommand, type LibvirtHost } from "../support/libvirt-host.ts";
-import { storeOnBase } from "../support/private-store.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import {
+  createLibvirtHost,
+  type HostCommand,
+  type LibvirtHost,
+} from "../support/installation/libvirt-host.ts";
+import { storeOnBase } from "../support/images/private-store.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 /** No virtual machine has the disk or the TPM of n001. */
 const clusterFile = `version: 1

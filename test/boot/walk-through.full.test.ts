@@ -5,17 +5,17 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { labKernelArguments } from "../../server/testbed/lab/kernel-arguments.ts";
 import { pinnedNode } from "../../server/paths.ts";
-import { checkout } from "../support/boot-lab.ts";
+import { checkout } from "../support/lab/boot-lab.ts";
 import {
   deliveryList,
   documentedCommands,
   firstWalkThrough,
   mpiWalkThrough,
-} from "../support/documented-commands.ts";
-import { treeChanges } from "../support/file-tree.ts";
-import { headAddress, HeadVm, siteAddress } from "../support/head-vm.ts";
-import { slurmStore } from "../support/slurm-rack.ts";
-import { timeLimit } from "../support/time-limit.ts";
+} from "../support/installation/documented-commands.ts";
+import { treeChanges } from "../support/general/file-tree.ts";
+import { headAddress, HeadVm, siteAddress } from "../support/installation/head-vm.ts";
+import { slurmStore } from "../support/slurm/slurm-rack.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 /**
  * The walk-through of docs/tutorial.md on a Debian 13 head with systemd, and then every service of the head under its unit. The machine

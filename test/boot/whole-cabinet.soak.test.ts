@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
 import pLimit from "p-limit";
-import { bootLab, checkout, command, eventually, imageStore } from "../support/boot-lab.ts";
-import { consoleShells } from "../support/console-shells.ts";
-import { labBuild, writeProgram } from "../support/lab-build.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { inTurns, setRunning } from "../support/time-slices.ts";
+import { bootLab, checkout, command, eventually, imageStore } from "../support/lab/boot-lab.ts";
+import { consoleShells } from "../support/lab/console-shells.ts";
+import { labBuild, writeProgram } from "../support/lab/lab-build.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { inTurns, setRunning } from "../support/lab/time-slices.ts";
 
 // All sixteen nodes of vagrant/cabinet.yaml. They boot debian-13, because the busybox image cannot set up arrays.
 const cluster = bootLab(`cabinet-${process.pid}`);

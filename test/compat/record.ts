@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { checkOut } from "../support/release-checkout.ts";
+import { checkOut } from "../support/releases/release-checkout.ts";
 import { describeInterface } from "./describe-interface.ts";
 import { describeStep, type Json, readReleases, releasesDirectory, type Step } from "./fixtures.ts";
 import { createMask } from "./mask.ts";

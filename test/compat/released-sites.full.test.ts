@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { checkOut } from "../support/release-checkout.ts";
-import { releasedSites, siteScene, umasks } from "../support/released-sites.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { checkOut } from "../support/releases/release-checkout.ts";
+import { releasedSites, siteScene, umasks } from "../support/releases/released-sites.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 import { provision } from "../unit/cli/in-process.ts";
 
 const releases = { "0.5.0": "0b015927", "0.6.0": "a178778c", "0.7.0": "3eb77bbc" };

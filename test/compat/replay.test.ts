@@ -1,6 +1,6 @@
 /** Replays the suites that check the releases' interfaces. stored.test.ts replays those that read their stored state. */
 import { test } from "node:test";
-import { fullRun } from "../support/long-test.ts";
+import { fullRun } from "../support/general/long-test.ts";
 import { isStoredSuite, readReleases, type Release } from "./fixtures.ts";
 import { replaySuites } from "./replay-suites.ts";
 

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { type Random, seededRandom } from "../support/seed.ts";
+import { type Random, seededRandom } from "../support/general/seed.ts";
 import { type Blocks, Coverage, reaches } from "./coverage.ts";
 import { type Material, mutate } from "./mutate.ts";
 

@@ -1,4 +1,4 @@
-import type { Random } from "../support/seed.ts";
+import type { Random } from "../support/general/seed.ts";
 
 export type Material = {
   /** Inputs to splice with. */

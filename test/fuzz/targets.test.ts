@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { testSeed } from "../support/seed.ts";
+import { testSeed } from "../support/general/seed.ts";
 import { readCorpus, runFuzz } from "./run.ts";
 import { loadTargets } from "./targets.ts";
-import { fullRun } from "../support/long-test.ts";
+import { fullRun } from "../support/general/long-test.ts";
 
 /** Inputs per target, including its corpus. `npm run fuzz` runs for any length of time. */
 const executions = fullRun ? 20_000 : 3000;

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { eventually } from "../support/boot-lab.ts";
-import { foreignServer, startDnsmasq } from "../support/foreign-dhcp.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { createRack, type RackHost } from "../support/netns.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { eventually } from "../support/lab/boot-lab.ts";
+import { foreignServer, startDnsmasq } from "../support/dhcp/foreign-dhcp.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { createRack, type RackHost } from "../support/network/netns.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 test("in proxy mode, the overlay and NFS go to the address that the other server gave the node, and to no other", async (t) => {
   const directory = temporaryDirectory(t);

@@ -15,12 +15,12 @@ import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { Directory, groupEntry, rootEntry, userEntry, userName } from "../support/directory.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { createRack, type Rack } from "../support/netns.ts";
-import { imageFiles, writeTree } from "../support/node-root.ts";
-import { until } from "../support/until.ts";
+import { Directory, groupEntry, rootEntry, userEntry, userName } from "../support/nodes/directory.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
+import { imageFiles, writeTree } from "../support/nodes/node-root.ts";
+import { until } from "../support/general/until.ts";
 
 // A real head whose accounts come from real SSSD and OpenLDAP. The tests run in order.
 const place = mkdtempSync(join(tmpdir(), "provision-test-"));

@@ -15,11 +15,11 @@ import { prepareAccounts, withMount } from "../../server/testbed/lab/accounts.ts
 import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
 import type { NodesResponse } from "../../server/state/model/responses/nodes.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { createRack, type Rack } from "../support/netns.ts";
-import { imageFiles, layRoot, writeTree } from "../support/node-root.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
+import { imageFiles, layRoot, writeTree } from "../support/nodes/node-root.ts";
+import { until } from "../support/general/until.ts";
 
 // A real head with its own /etc and a second NSS source, and a real agent whose root is a directory. The tests run in order.
 const place = mkdtempSync(join(tmpdir(), "provision-test-"));

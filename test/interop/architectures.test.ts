@@ -7,12 +7,12 @@ import { moveTag } from "../../server/nodes/image/tags.ts";
 import type { RenderResponse } from "../../server/state/model/responses/boots.ts";
 import type { ImagesResponse } from "../../server/state/model/responses/images.ts";
 import type { NodesResponse } from "../../server/state/model/responses/nodes.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { writeImageVersions } from "../support/image-versions.ts";
-import { createRack } from "../support/netns.ts";
-import { exchange, rawDhcp, rawOption } from "../support/raw-packets.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { writeImageVersions } from "../support/images/image-versions.ts";
+import { createRack } from "../support/network/netns.ts";
+import { exchange, rawDhcp, rawOption } from "../support/network/raw-packets.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 const [x1, a1, a2] = ["20260101-11111111", "20260101-aaaaaaaa", "20260102-bbbbbbbb"];
 

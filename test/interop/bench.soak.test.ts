@@ -8,8 +8,8 @@ import { firstNodeMac, prepareHead } from "../bench/head.ts";
 import { compileLoads, loadDhcp, loadHttp, loadTftp } from "../bench/loads.ts";
 import { Rivals } from "../bench/rivals.ts";
 import { openWorkplace } from "../bench/workplace.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { scaled } from "../support/time-limit.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { scaled } from "../support/general/time-limit.ts";
 
 test("the bench's loads find the head doing its work: leases, boot scripts, and files with the right content", async (t) => {
   const workplace = await openWorkplace(temporaryDirectory(t), () => undefined);

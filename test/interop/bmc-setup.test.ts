@@ -10,10 +10,10 @@ import { monotonicClock } from "../../server/base/lib/clock.ts";
 import { silentLog } from "../../server/base/lib/log.ts";
 import { loadConfig } from "../../server/state/config/load.ts";
 import { type Core, openCore } from "../../server/wiring/core.ts";
-import { hardwareWith, healthScene } from "../support/health-scene.ts";
-import { factoryLogin, startBmcWithSystemInterface } from "../support/ipmi-system-interface.ts";
-import { offlineHead } from "../support/offline-head.ts";
-import { until } from "../support/until.ts";
+import { hardwareWith, healthScene } from "../support/nodes/health-scene.ts";
+import { factoryLogin, startBmcWithSystemInterface } from "../support/hardware/ipmi-system-interface.ts";
+import { offlineHead } from "../support/head/offline-head.ts";
+import { until } from "../support/general/until.ts";
 
 const task: BmcTask = {
   kind: "bmc",

@@ -3,9 +3,9 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
-import { createHeadProcess } from "../support/head-process.ts";
-import { withRack } from "../support/netns.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { withRack } from "../support/network/netns.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 /** A client of BOOTP that is neither DHCP's nor ours: `ipconfig` of klibc, as Debian's initramfs has it. Needs root, klibc-utils. */
 const place = mkdtempSync(join(tmpdir(), "bootp-"));

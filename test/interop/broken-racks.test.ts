@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { describe, it } from "node:test";
 import { failuresOf, scriptedHealthy, scriptedRacks } from "../support/broken-racks/catalogue.ts";
 import { runHealthy, runRack } from "../support/broken-racks/run.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 const product = { checkout: resolve(import.meta.dirname, "../..") };
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { headWithNodes } from "../support/head-with-nodes.ts";
-import { until } from "../support/until.ts";
+import { headWithNodes } from "../support/head/head-with-nodes.ts";
+import { until } from "../support/general/until.ts";
 
 test("a running head notices that its clock is set back, and its start does not move into the future", async (t) => {
   const head = await headWithNodes(t);
@@ -14,7 +14,7 @@ test("a running head notices that its clock is set back, and its start does not 
   };
   const startedAtMs = async (): Promise<number> =>
     JSON.parse((await head.provision("status", "--json")).stdout).startedAtMs;
-  const driver = join(import.meta.dirname, "../support/stepped-clock-driver.ts");
+  const driver = join(import.meta.dirname, "../support/head/stepped-clock-driver.ts");
   setClock(7_200_000);
   await head.start({
     prefix: ["env", `NODE_OPTIONS=--import=${driver}`, `PROVISION_TEST_CLOCK_FILE=${file}`],

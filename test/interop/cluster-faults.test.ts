@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa, type Options } from "execa";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 /** Three whole agents in network namespaces, and what goes wrong around their jobs. Needs root, cgroup v2 and a C compiler. */
 let cluster: ClusterRack;

@@ -7,10 +7,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { slotLimit } from "../../agent/placement/choose.ts";
 import { makeAuthority } from "../../server/nodes/trust/authority.ts";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
-import { identity } from "../support/mesh-scene.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { scaled, timeLimit } from "../support/time-limit.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
+import { identity } from "../support/cluster/mesh-scene.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { scaled, timeLimit } from "../support/general/time-limit.ts";
 
 /** Four whole agents, each in a network namespace of its own. Needs root, cgroup v2 and a C compiler. */
 let cluster: ClusterRack;

@@ -1,8 +1,8 @@
 import { test } from "node:test";
-import { runConvergence, thisCheckout } from "../support/convergence.ts";
-import { checkOut } from "../support/release-checkout.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { runConvergence, thisCheckout } from "../support/nodes/convergence.ts";
+import { checkOut } from "../support/releases/release-checkout.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 test(
   "agents of 0.7.0 and of this release end with the files and members of a fresh boot, before and after the head's upgrade",

@@ -9,7 +9,7 @@ import { runMmdebstrap } from "../../server/nodes/image/mmdebstrap.ts";
 import { silentLog } from "../../server/base/lib/log.ts";
 import { architectureNames, hostArchitecture } from "../../server/state/model/image-architecture.ts";
 import { imageDefinitions, pinnedNode } from "../../server/paths.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 const architecture = hostArchitecture === "amd64" ? "arm64" : "amd64";
 const names = architectureNames[architecture];

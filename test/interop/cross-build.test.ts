@@ -7,7 +7,7 @@ import { runInside } from "../../server/nodes/image/inside.ts";
 import { architectureNames, hostArchitecture } from "../../server/state/model/image-architecture.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { crossCompiler } from "../../server/state/host/cross-compiler.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 const other = hostArchitecture === "amd64" ? "arm64" : "amd64";
 

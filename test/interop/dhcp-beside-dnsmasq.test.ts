@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { createRack, type Rack } from "../support/netns.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { leaseByUdhcpc } from "../support/udhcpc.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { leaseByUdhcpc } from "../support/dhcp/udhcpc.ts";
+import { until } from "../support/general/until.ts";
 
 /** Starts dnsmasq on the head's machine as libvirt does, and returns the function that stops it. */
 async function startDnsmasq(rack: Rack, ...flags: string[]): Promise<() => Promise<void>> {

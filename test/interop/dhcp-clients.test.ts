@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { encode } from "../../server/netboot/dhcp/encode.ts";
-import { DhcpHead } from "../support/dhcp-head.ts";
-import { ask, goldenPacket, ip, ownNetwork } from "../support/dhcp-scene.ts";
-import { type Rack, type RackHost, createRack, withRack } from "../support/netns.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { DhcpHead } from "../support/dhcp/dhcp-head.ts";
+import { ask, goldenPacket, ip, ownNetwork } from "../support/dhcp/dhcp-scene.ts";
+import { type Rack, type RackHost, createRack, withRack } from "../support/network/netns.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 /**
  * Independent DHCP clients against our server, each in a namespace of its own: ISC dhclient, busybox udhcpc, dhcpcd,
@@ -199,7 +199,7 @@ async function npmLease(
     });
     // Having no address yet, Linux has no route for its broadcasts.
     await rack.exec(host, ["ip", "route", "add", "default", "dev", "eth0"]);
-    const driver = join(import.meta.dirname, "../support/dhcp-npm-driver.ts");
+    const driver = join(import.meta.dirname, "../support/dhcp/dhcp-npm-driver.ts");
     const { stdout } = await rack.exec(host, [process.execPath, "--no-deprecation", driver, host.mac]);
     return JSON.parse(stdout) as { address: string; options: Record<string, unknown> };
   });

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { DhcpHeadArguments } from "../support/dhcp-head-driver.ts";
-import { DhcpHead } from "../support/dhcp-head.ts";
-import type { DhcpLoadArguments } from "../support/dhcp-load-driver.ts";
-import { withRack } from "../support/netns.ts";
-import { ip } from "../support/dhcp-scene.ts";
+import type { DhcpHeadArguments } from "../support/dhcp/dhcp-head-driver.ts";
+import { DhcpHead } from "../support/dhcp/dhcp-head.ts";
+import type { DhcpLoadArguments } from "../support/dhcp/dhcp-load-driver.ts";
+import { withRack } from "../support/network/netns.ts";
+import { ip } from "../support/dhcp/dhcp-scene.ts";
 
 /** The pool is 10.77.0.200-202 (dhcp-scene.ts): somebody has typed in its first address by hand. */
 const clients = [
@@ -73,7 +73,7 @@ test("nor behind a relay, where it is asked for by ICMP", async () => {
       exchangesPerSecond: 4,
       clients: 1,
     };
-    const driver = join(import.meta.dirname, "../support/dhcp-load-driver.ts");
+    const driver = join(import.meta.dirname, "../support/dhcp/dhcp-load-driver.ts");
     const clientsBehind = rack.spawn(rack.client("relay"), [process.execPath, driver, JSON.stringify(given)]);
     const lease = await served.lease("02:00:00:00:00:01", "bound");
     assert.equal(lease.ip, "10.77.0.201");

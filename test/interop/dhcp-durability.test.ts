@@ -8,9 +8,9 @@ import {
   lost,
   rackWithHead,
   way,
-} from "../support/lease-durability.ts";
-import { double, filter, lose, reorder } from "../support/packet-filters.ts";
-import { timeLimit } from "../support/time-limit.ts";
+} from "../support/dhcp/lease-durability.ts";
+import { double, filter, lose, reorder } from "../support/network/packet-filters.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 test("killed 3 times under load, the head keeps every lease it acknowledged", (t) => killUnderLoad(t, 3));
 

@@ -3,10 +3,10 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { DhcpHead } from "../support/dhcp-head.ts";
-import type { DhcpHeadArguments } from "../support/dhcp-head-driver.ts";
-import { ip, networkOf, ownNetwork } from "../support/dhcp-scene.ts";
-import { type Rack, type RackHost, createRack } from "../support/netns.ts";
+import { DhcpHead } from "../support/dhcp/dhcp-head.ts";
+import type { DhcpHeadArguments } from "../support/dhcp/dhcp-head-driver.ts";
+import { ip, networkOf, ownNetwork } from "../support/dhcp/dhcp-scene.ts";
+import { type Rack, type RackHost, createRack } from "../support/network/netns.ts";
 
 /**
  * Clients behind a real relay, ISC's dhcrelay, which adds option 82 and forwards only replies that bring it back. The head

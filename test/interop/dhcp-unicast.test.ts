@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { DhcpHead } from "../support/dhcp-head.ts";
-import { type Rack, type RackHost, createRack } from "../support/netns.ts";
+import { DhcpHead } from "../support/dhcp/dhcp-head.ts";
+import { type Rack, type RackHost, createRack } from "../support/network/netns.ts";
 
 /**
  * How replies reach clients that have no address yet, seen on the wire (RFC 2131 section 4.1). Needs root and Debian's

@@ -6,10 +6,10 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import type { EventsResponse } from "../../server/state/model/responses/events.ts";
 import { type Uuid, uuidTheOtherWayRound } from "../../server/state/model/machine-identity.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { createRack, type Rack, type RackHost } from "../support/netns.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { scaled } from "../support/time-limit.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { createRack, type Rack, type RackHost } from "../support/network/netns.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { scaled } from "../support/general/time-limit.ts";
 
 /**
  * ISC dhclient by IPv6, alone and behind ISC's dhcrelay, and whose machine a real head takes it for. Needs root and

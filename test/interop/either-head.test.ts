@@ -11,16 +11,21 @@ import { openWorkspace, removeWorkspace } from "../../server/nodes/image/workspa
 import { orUndefined } from "../../server/base/lib/errors.ts";
 import type { BackupResponse } from "../../server/state/model/responses/head.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { startCertifiedAgent } from "../support/certified-agent.ts";
-import { clientAddress, createHeadPair, lastLogLines, type PairMachine } from "../support/head-pair.ts";
-import { writeImageVersions } from "../support/image-versions.ts";
-import { longTest } from "../support/long-test.ts";
-import { copyStoreToHeads } from "../support/pair-stores.ts";
-import { privateStore } from "../support/private-store.ts";
-import { scaled, timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
-import { writeSiteFiles } from "../support/site-checkout.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { startCertifiedAgent } from "../support/cluster/certified-agent.ts";
+import {
+  clientAddress,
+  createHeadPair,
+  lastLogLines,
+  type PairMachine,
+} from "../support/standby/head-pair.ts";
+import { writeImageVersions } from "../support/images/image-versions.ts";
+import { longTest } from "../support/general/long-test.ts";
+import { copyStoreToHeads } from "../support/standby/pair-stores.ts";
+import { privateStore } from "../support/images/private-store.ts";
+import { scaled, timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
+import { writeSiteFiles } from "../support/inventory/site-checkout.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 // The test injects no fault, so a busy machine must not cause a takeover.
 process.env["PROVISION_TEST_TAKEOVER_MS"] ??= "15000";

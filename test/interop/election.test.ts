@@ -5,8 +5,8 @@ import { Election } from "../../server/standby/election.ts";
 import type { EtcdClient, Outcome } from "../../server/standby/etcd-client.ts";
 import { keys } from "../../server/standby/keys.ts";
 import { cannotWriteError, type Term } from "../../server/standby/term.ts";
-import { startLoopbackEtcd } from "../support/loopback-etcd.ts";
-import { until } from "../support/until.ts";
+import { startLoopbackEtcd } from "../support/standby/loopback-etcd.ts";
+import { until } from "../support/general/until.ts";
 
 const { signal } = new AbortController();
 

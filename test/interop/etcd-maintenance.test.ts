@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { etcdProgram } from "../../server/standby/etcd-program.ts";
-import { createMembers } from "../support/etcd-members.ts";
+import { createMembers } from "../support/standby/etcd-members.ts";
 
-const driver = join(import.meta.dirname, "../support/etcd-alarm-driver.ts");
+const driver = join(import.meta.dirname, "../support/standby/etcd-alarm-driver.ts");
 const quotaBytes = 4 * 1024 ** 2;
 
 test("a full etcd is compacted and defragmented, and accepts writes again", async (t) => {

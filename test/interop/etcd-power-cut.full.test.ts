@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { etcdProgram } from "../../server/standby/etcd-program.ts";
 import { clientUrl, memberFiles } from "../../server/standby/membership.ts";
-import { mountCuttableDisk } from "../support/cuttable-disk.ts";
-import { createMembers } from "../support/etcd-members.ts";
-import { until } from "../support/until.ts";
+import { mountCuttableDisk } from "../support/head/cuttable-disk.ts";
+import { createMembers } from "../support/standby/etcd-members.ts";
+import { until } from "../support/general/until.ts";
 
 test("a write that etcd has acknowledged survives a power cut", async (t) => {
   const { rack, members } = await createMembers(t, { count: 1 });

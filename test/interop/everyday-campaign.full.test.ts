@@ -1,8 +1,8 @@
 import { test } from "node:test";
 import { runCampaign } from "../support/everyday-campaign/campaign.ts";
 import { namespaceSite } from "../support/everyday-campaign/namespace-site.ts";
-import { testSeed } from "../support/seed.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { testSeed } from "../support/general/seed.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 // To repeat a failed sequence first, set PROVISION_TEST_SEED to the seed in its message.
 for (let seed = testSeed; seed < testSeed + 5; seed++) {

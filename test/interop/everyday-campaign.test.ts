@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { runCampaign } from "../support/everyday-campaign/campaign.ts";
 import { namespaceSite } from "../support/everyday-campaign/namespace-site.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 /** This seed selects the nodes, and the secret that is rotated. */
 const seed = 2;

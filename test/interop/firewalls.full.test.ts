@@ -5,11 +5,11 @@ import { test, type TestContext } from "node:test";
 import { execa } from "execa";
 import { provisionCommand } from "../../server/paths.ts";
 import type { CheckJson } from "../../server/state/model/check.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { createRack } from "../support/netns.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { scaled, timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { createRack } from "../support/network/netns.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { scaled, timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 /** scripts/setup --test unpacks firewalld and ufw there. They run only in the namespaces of these tests. */
 const unpacked = "/var/cache/provision-test/firewalls";

@@ -3,10 +3,10 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { NodesResponse } from "../../server/state/model/responses/nodes.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { createSwitchedRack } from "../support/switched-rack.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { createSwitchedRack } from "../support/network/switched-rack.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { until } from "../support/general/until.ts";
 
 const checkout = join(import.meta.dirname, "../..");
 

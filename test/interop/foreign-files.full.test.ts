@@ -2,8 +2,8 @@
 import { execFileSync } from "node:child_process";
 import { dirname } from "node:path";
 import { test } from "node:test";
-import { liveAmongForeignFiles } from "../support/foreign-files.ts";
-import { slurmStore } from "../support/slurm-rack.ts";
+import { liveAmongForeignFiles } from "../support/head/foreign-files.ts";
+import { slurmStore } from "../support/slurm/slurm-rack.ts";
 
 test("with the real Slurm, every foreign file stays, and a purge leaves nothing else", async (t) => {
   const images = await slurmStore();

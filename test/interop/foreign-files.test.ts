@@ -7,11 +7,11 @@ import { test } from "node:test";
 import { removeTree, removeTreeSync } from "../../common/remove-tree.ts";
 import { removeWorkspace } from "../../server/nodes/image/workspace.ts";
 import { hostArchitecture } from "../../server/state/model/image-architecture.ts";
-import { writeFiles } from "../support/apt-repository.ts";
-import { liveAmongForeignFiles, plantedSite } from "../support/foreign-files.ts";
-import { emptyFiles, osRelease, storeImage } from "../support/image-trees.ts";
-import { slurmStandIn } from "../support/slurm-stand-in.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { writeFiles } from "../support/images/apt-repository.ts";
+import { liveAmongForeignFiles, plantedSite } from "../support/head/foreign-files.ts";
+import { emptyFiles, osRelease, storeImage } from "../support/images/image-trees.ts";
+import { slurmStandIn } from "../support/slurm/slurm-stand-in.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 test("from init to a purge, every foreign file, link and mount stays unchanged", (t) =>
   liveAmongForeignFiles(t, (store) => {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { FrontendRack } from "../support/frontend-rack.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { FrontendRack } from "../support/frontend/frontend-rack.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 import { provisionOrThrow } from "../unit/cli/in-process.ts";
 
 // A real head, HAProxy and web servers in network namespaces. The tests share them and run in order.
@@ -13,7 +13,7 @@ const run = (line: string) => provisionOrThrow([...line.split(" "), "--config", 
 
 before(async () => {
   rack = await FrontendRack.start(2, { headAgent: false });
-  const server = join(import.meta.dirname, "../support/web-server-driver.ts");
+  const server = join(import.meta.dirname, "../support/frontend/web-server-driver.ts");
   for (const node of ["n1", "n2"]) {
     void rack.spawn([...rack.inside(node), process.execPath, server, node]);
     await until(`${node} serves`, async () => (await rack.curl(node, "http://127.0.0.1:8080/sick")) === node);

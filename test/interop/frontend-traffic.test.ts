@@ -8,12 +8,12 @@ import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls, type TLSSocket } from "node:tls";
 import { RuntimeApi } from "../../server/workload/balancer/runtime-api.ts";
-import { writeCertificate, writeDatedCertificate } from "../support/certificates.ts";
-import { FrontendRack } from "../support/frontend-rack.ts";
-import { longTest } from "../support/long-test.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
-import { exchange, WebClient } from "../support/web-client.ts";
+import { writeCertificate, writeDatedCertificate } from "../support/general/certificates.ts";
+import { FrontendRack } from "../support/frontend/frontend-rack.ts";
+import { longTest } from "../support/general/long-test.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
+import { exchange, WebClient } from "../support/frontend/web-client.ts";
 
 // These tests check what clients see of a real HAProxy. They share the services `web` (HTTP) and `shop` (HTTPS), and run in order.
 let rack: FrontendRack;
@@ -28,7 +28,7 @@ const options = timeLimit(300);
 before(async () => {
   rack = await FrontendRack.start(nodes.length, { headAgent: false });
   api = new RuntimeApi(join(rack.directory, "state/frontend"));
-  const server = join(import.meta.dirname, "../support/web-server-driver.ts");
+  const server = join(import.meta.dirname, "../support/frontend/web-server-driver.ts");
   for (const node of nodes) void rack.spawn([...rack.inside(node), process.execPath, server, node]);
   for (const node of nodes) await until(`${node} serves`, async () => (await direct(node, "")) === node);
   [web, shop] = await Promise.all([WebClient.start(rack, 80), WebClient.start(rack, 443)]);

@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { findHaproxy } from "../../server/workload/balancer/haproxy-process.ts";
 import { isRunning, waitForEnd } from "../../server/base/os/processes.ts";
-import { FrontendRack } from "../support/frontend-rack.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { FrontendRack } from "../support/frontend/frontend-rack.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 test("a new head replaces a hung HAProxy that the previous head left", timeLimit(400), async (t) => {
   const rack = await FrontendRack.start(1);

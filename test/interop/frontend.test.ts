@@ -7,12 +7,12 @@ import { describeError } from "../../server/cli/output/problem.ts";
 import { findHaproxy } from "../../server/workload/balancer/haproxy-process.ts";
 import { RuntimeApi } from "../../server/workload/balancer/runtime-api.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
-import { writeCertificate } from "../support/certificates.ts";
-import { FrontendRack, headAddress } from "../support/frontend-rack.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { startLoad } from "../support/open-load.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { writeCertificate } from "../support/general/certificates.ts";
+import { FrontendRack, headAddress } from "../support/frontend/frontend-rack.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { startLoad } from "../support/frontend/open-load.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 import { provisionOrThrow } from "../unit/cli/in-process.ts";
 
 // A real head, HAProxy, agents and web servers in network namespaces. The tests share them and run in order.
@@ -26,7 +26,7 @@ const options = timeLimit(300);
 before(async () => {
   rack = await FrontendRack.start(nodes.length);
   state = join(rack.directory, "state/frontend");
-  const server = join(import.meta.dirname, "../support/web-server-driver.ts");
+  const server = join(import.meta.dirname, "../support/frontend/web-server-driver.ts");
   for (const node of nodes) void rack.spawn([...rack.inside(node), process.execPath, server, node]);
   for (const node of nodes) await until(`${node} serves`, async () => (await direct(node, "")) === node);
 }, options);

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { encodeMessage } from "../../agent/gossip/message.ts";
-import { GossipProcess, gossipClients, writeMembership } from "../support/gossip-rack.ts";
-import { createRack, type Rack } from "../support/netns.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { GossipProcess, gossipClients, writeMembership } from "../support/cluster/gossip-rack.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 /** Detects a hang. */
 const options = timeLimit(90);

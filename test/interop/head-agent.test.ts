@@ -22,11 +22,11 @@ import type { CertificateResponse, Membership } from "../../common/membership.ts
 import { readIdentity } from "../../agent/peers/verify.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import type { ClusterFile } from "../support/cluster-driver.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { createRack, type Rack } from "../support/netns.ts";
-import { scaled, timeLimit } from "../support/time-limit.ts";
-import { startWaitingWork } from "../support/waiting-work.ts";
+import type { ClusterFile } from "../support/cluster/cluster-driver.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
+import { scaled, timeLimit } from "../support/general/time-limit.ts";
+import { startWaitingWork } from "../support/jobs/waiting-work.ts";
 
 /** A real head with its agent, and a node whose agent is certified by it. Needs root, cgroup v2 and a C compiler. */
 let rack: Rack;
@@ -154,7 +154,7 @@ before(async () => {
     server: "10.77.0.1",
   };
   writeFileSync(join(place, "node.json"), JSON.stringify(file), { mode: 0o600 });
-  const driver = join(import.meta.dirname, "../support/cluster-driver.ts");
+  const driver = join(import.meta.dirname, "../support/cluster/cluster-driver.ts");
   const argv = [networkOf("a"), process.execPath, driver, join(place, "node.json")];
   node = execa("nsenter", argv, { reject: false, stdio: "ignore" });
 });

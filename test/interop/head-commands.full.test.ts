@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { copyFileSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { provisionCommand } from "../../server/paths.ts";
-import { damageTable } from "../support/damage-table.ts";
-import { readFromHead } from "../support/head-socket.ts";
+import { damageTable } from "../support/head/damage-table.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
 import {
   createMachines,
   formPair,
@@ -12,9 +12,9 @@ import {
   type Machine,
   nodeNames,
   patientTakeover,
-} from "../support/pair-machines.ts";
-import { seededBytes } from "../support/seed.ts";
-import { until } from "../support/until.ts";
+} from "../support/standby/pair-machines.ts";
+import { seededBytes } from "../support/general/seed.ts";
+import { until } from "../support/general/until.ts";
 
 const addNode = (machine: Machine, number: number): Promise<string> =>
   machine.run("add-node", `n${number}`, "--mac", `52:54:00:00:00:0${number}`);

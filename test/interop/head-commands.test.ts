@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import { createMachines, formPair, nodeNames } from "../support/pair-machines.ts";
-import { until } from "../support/until.ts";
+import { createMachines, formPair, nodeNames } from "../support/standby/pair-machines.ts";
+import { until } from "../support/general/until.ts";
 
 test("three commands turn a running head into a pair, and commands work on either head", async (t) => {
   const machines = await createMachines(t);

@@ -8,13 +8,13 @@ import type { EventsResponse } from "../../server/state/model/responses/events.t
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import type { LeasesResponse } from "../../server/state/model/responses/leases.ts";
 import type { NodesResponse } from "../../server/state/model/responses/nodes.ts";
-import { cachedCompilerEnv } from "../support/cached-compiler.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { createRack, type Rack, type RackOptions } from "../support/netns.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { leaseByUdhcpc } from "../support/udhcpc.ts";
-import { until } from "../support/until.ts";
-import { seededBytes } from "../support/seed.ts";
+import { cachedCompilerEnv } from "../support/jobs/cached-compiler.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { createRack, type Rack, type RackOptions } from "../support/network/netns.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { leaseByUdhcpc } from "../support/dhcp/udhcpc.ts";
+import { until } from "../support/general/until.ts";
+import { seededBytes } from "../support/general/seed.ts";
 
 /** A rack with a head that has not been started; both are gone after the test. */
 async function rackWithHead(

@@ -5,10 +5,10 @@ import { after, before, test } from "node:test";
 import { execa, type ResultPromise } from "execa";
 import type { NodeResponse } from "../../server/state/model/responses/nodes.ts";
 import { templateDirectory } from "../../server/paths.ts";
-import { FrontendRack, headAddress } from "../support/frontend-rack.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { imageFiles, layRoot, writeTree } from "../support/node-root.ts";
-import { until } from "../support/until.ts";
+import { FrontendRack, headAddress } from "../support/frontend/frontend-rack.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { imageFiles, layRoot, writeTree } from "../support/nodes/node-root.ts";
+import { until } from "../support/general/until.ts";
 
 /** A real head with HAProxy, and three whole agents from their overlays. Each agent has its own network, /dev, /run and /proc/meminfo. */
 let cluster: FrontendRack;

@@ -5,9 +5,9 @@ import { test, type TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { createRack } from "../support/netns.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { createRack } from "../support/network/netns.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 const url = "http://10.77.0.1:8080";
 const loader = `${url}/boot/52-54-00-77-00-01/loader/snponly.efi`;

@@ -6,8 +6,8 @@ import { buffer } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import { execa } from "execa";
 import { receiveVersion, sendVersion } from "../../server/standby/mirror/image-copy.ts";
-import { writeImageVersions } from "../support/image-versions.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { writeImageVersions } from "../support/images/image-versions.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 const image = { name: "debian-13", version: "20260101-00000001" };
 

@@ -8,8 +8,8 @@ import { checkExport, exportVersion } from "../../server/nodes/image/transfer/ex
 import { importFile } from "../../server/nodes/image/transfer/import-file.ts";
 import { appendHashTree } from "../../server/nodes/image/verity.ts";
 import { createImageCatalog } from "../../server/nodes/image/versions.ts";
-import { writeImageVersions } from "../support/image-versions.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { writeImageVersions } from "../support/images/image-versions.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 const version = "20260101-aaaaaaaa";
 const quiet = { signal: new AbortController().signal, onProgress: () => undefined };

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { openWorkspace } from "../../server/nodes/image/workspace.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 test("a disk that is full of what a killed build has left has room for the next", async (t) => {
   const store = temporaryDirectory(t);

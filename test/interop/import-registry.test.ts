@@ -7,7 +7,7 @@ import { type TestContext, test } from "node:test";
 import { execa } from "execa";
 import { parseSource, unpack } from "../../server/nodes/image/unpack.ts";
 import { AppError } from "../../server/base/lib/errors.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 type Manifest = { mediaType: string; digest: string };
 

@@ -7,8 +7,8 @@ import { after, before, test, type TestContext } from "node:test";
 import { execa } from "execa";
 import { readOrEmpty } from "../../server/base/os/files.ts";
 import { parseSource, unpack } from "../../server/nodes/image/unpack.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { until } from "../support/until.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { until } from "../support/general/until.ts";
 
 // podman saves images with skopeo's library. Docker's formats are assembled here from their specifications.
 

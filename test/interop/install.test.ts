@@ -3,8 +3,8 @@ import { chmodSync, chownSync, mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { test, type TestContext } from "node:test";
 import { execa } from "execa";
-import { treeChanges } from "../support/file-tree.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { treeChanges } from "../support/general/file-tree.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 import { System } from "../unit/admin/install/system.ts";
 
 /** The real commands, with groupadd, file owners and a terminal. Needs root. */

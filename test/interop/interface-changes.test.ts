@@ -3,12 +3,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { createRack } from "../support/netns.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { leaseByUdhcpc } from "../support/udhcpc.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { createRack } from "../support/network/netns.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { leaseByUdhcpc } from "../support/dhcp/udhcpc.ts";
+import { until } from "../support/general/until.ts";
 
 test("the head follows its interface through every change", async (t) => {
   const directory = temporaryDirectory(t);

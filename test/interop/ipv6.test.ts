@@ -3,10 +3,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { createHeadProcess } from "../support/head-process.ts";
-import { type Rack, type RackHost, withRack } from "../support/netns.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { type Rack, type RackHost, withRack } from "../support/network/netns.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 /**
  * The kernel's router discovery and ISC dhclient by IPv6 against a real head. Needs root and Debian's isc-dhcp-client,

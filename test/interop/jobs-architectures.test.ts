@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
 import { ownArchitecture } from "../../common/architecture.ts";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 /** Real agents in network namespaces. Member 1 is the head, and the member list gives 3 and 4 another architecture. */
 let cluster: ClusterRack;

@@ -7,11 +7,11 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { decodeExit, encodeSpawn, frame, muxHeader, MuxReader } from "../../agent/local/frames.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
-import { cachedNativeProgram } from "../support/cached-compiler.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { cachedNativeProgram } from "../support/jobs/cached-compiler.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 /** Number of other jobs. Each fills one pipe, which in total is more than mexecd buffers for a slow agent. */
 const others = 100;

@@ -4,10 +4,10 @@ import { it } from "node:test";
 import { affinityOf } from "../../agent/confinement/affinity.ts";
 import { encodeMigratableSpawn, frame } from "../../agent/local/frames.ts";
 import { Native } from "../../agent/local/native.ts";
-import { cachedNativeProgram } from "../support/cached-compiler.ts";
-import { allCpus, firstCpu, needsTwoCpus, printCpus } from "../support/cpu-affinity.ts";
-import { root, startJob } from "../support/mexecd-job.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { cachedNativeProgram } from "../support/jobs/cached-compiler.ts";
+import { allCpus, firstCpu, needsTwoCpus, printCpus } from "../support/jobs/cpu-affinity.ts";
+import { root, startJob } from "../support/jobs/mexecd-job.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
 
 /** The CPUs of the jobs of a confined mexecd. Needs root, cgroup v2 and a C compiler. */

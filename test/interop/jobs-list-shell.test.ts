@@ -3,10 +3,10 @@ import { copyFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
-import { ListDirectory, type ListReport } from "../support/task-list.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
+import { ListDirectory, type ListReport } from "../support/jobs/task-list.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 /** The shell of a list, its time limit and failing nodes, on three agents. The file `health` is empty on n003. Needs root and a C compiler. */
 let cluster: ClusterRack;

@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { after, before, describe, it, test } from "node:test";
 import { execa } from "execa";
 import type { JobRecord } from "../../agent/jobs/job-record.ts";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
-import { longTest } from "../support/long-test.ts";
-import { ListDirectory } from "../support/task-list.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
+import { longTest } from "../support/general/long-test.ts";
+import { ListDirectory } from "../support/jobs/task-list.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 /** `mexec --list` on three whole agents with one core each. Needs root and a C compiler. */
 let cluster: ClusterRack;

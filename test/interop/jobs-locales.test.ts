@@ -6,8 +6,8 @@ import { execa } from "execa";
 import { localeChecks } from "../../server/admin/doctor/locale-check.ts";
 import type { ContributedFile } from "../../server/nodes/overlay/files/file-sources.ts";
 import { Locales } from "../../server/nodes/overlay/locales.ts";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
-import { until } from "../support/until.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
+import { until } from "../support/general/until.ts";
 
 /**
  * n001 stands for a head with en_US.UTF-8 in its archive. n002 has the files of the overlay, and n003 has only C.UTF-8. Needs root, a C

@@ -9,10 +9,10 @@ import { execa } from "execa";
 import { frame } from "../../agent/local/frames.ts";
 import { Native } from "../../agent/local/native.ts";
 import { LocalServer } from "../../agent/local/server.ts";
-import { passingAgent } from "../support/passing-agent.ts";
+import { passingAgent } from "../support/migration/passing-agent.ts";
 import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
-import { root, startJob } from "../support/mexecd-job.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { root, startJob } from "../support/jobs/mexecd-job.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 /** Tests mexecd with invalid, excessive and badly timed requests. Needs root, cgroup v2 and a C compiler. */
 const nobody = 65_534;

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { execa } from "execa";
 import { readCpuFeatures } from "../../agent/migration/own-cpu.ts";
-import { passingAgent } from "../support/passing-agent.ts";
-import { seededBytes } from "../support/seed.ts";
-import { until } from "../support/until.ts";
+import { passingAgent } from "../support/migration/passing-agent.ts";
+import { seededBytes } from "../support/general/seed.ts";
+import { until } from "../support/general/until.ts";
 
 const nobody = 65_534;
 const { place, mexec, environment, stop } = await passingAgent();

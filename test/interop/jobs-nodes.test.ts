@@ -8,13 +8,13 @@ import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
 import type { Member } from "../../common/membership.ts";
 import type { JobRecord } from "../../agent/jobs/job-record.ts";
-import { createRack, type Rack } from "../support/netns.ts";
-import { testMember } from "../support/peer-pair.ts";
-import { seededBytes } from "../support/seed.ts";
-import { cachedNativeProgram } from "../support/cached-compiler.ts";
-import { scaled } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
-import { fullRun } from "../support/long-test.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
+import { testMember } from "../support/cluster/peer-pair.ts";
+import { seededBytes } from "../support/general/seed.ts";
+import { cachedNativeProgram } from "../support/jobs/cached-compiler.ts";
+import { scaled } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
+import { fullRun } from "../support/general/long-test.ts";
 
 /** Three nodes in network namespaces, each running the agent's job service. Needs root, cgroup v2 and a C compiler. */
 const place = mkdtempSync(join(tmpdir(), "jobs-nodes-"));
@@ -35,7 +35,7 @@ const socketOf = (id: number): string => join(place, `agent-${id}.sock`);
 
 async function startAgent(id: number): Promise<void> {
   const words = { own: id, members, program, socket: socketOf(id), shared: [shared], port: 7946 };
-  const driver = join(support, "job-agent-driver.ts");
+  const driver = join(support, "jobs/job-agent-driver.ts");
   // `ip netns exec` is not used, because it hides the control groups.
   const network = `--net=/run/netns/${rack.client(`n${id}`).namespace}`;
   const agent = execa("nsenter", [network, process.execPath, driver, JSON.stringify(words)], {

@@ -5,17 +5,17 @@ import { after, it, type TestContext } from "node:test";
 import { execa } from "execa";
 import { encodeMigratableSpawn, frame } from "../../agent/local/frames.ts";
 import { Native } from "../../agent/local/native.ts";
-import { root, startJob } from "../support/mexecd-job.ts";
-import { passingAgent } from "../support/passing-agent.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { root, startJob } from "../support/jobs/mexecd-job.ts";
+import { passingAgent } from "../support/migration/passing-agent.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
 
 /** mexecd and mpmake with the kernel interfaces and control groups of EL 8 and Debian 11. Needs root, cgroup v2, make and a C compiler. */
 const { mexec, place, stop } = await passingAgent();
 after(stop);
 const oldKernel = join(place, "old-kernel");
-await execa("cc", ["-o", oldKernel, join(import.meta.dirname, "../support/old-kernel.c")]);
+await execa("cc", ["-o", oldKernel, join(import.meta.dirname, "../support/jobs/old-kernel.c")]);
 await execa("ln", ["-s", mexec, join(place, "mexecd")]);
 const mounts = await execa("findmnt", ["-n", "-t", "cgroup2", "-o", "TARGET"], { lines: true });
 

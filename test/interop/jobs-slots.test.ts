@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
 import type { JobRecord } from "../../agent/jobs/job-record.ts";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 /** Two whole agents with one core each. n001 has 8 slots for its own jobs, and n002 takes one remote job. Needs root and a C compiler. */
 let cluster: ClusterRack;

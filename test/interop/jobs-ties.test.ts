@@ -8,9 +8,9 @@ import { buffer } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { frame } from "../../agent/local/frames.ts";
-import { cachedNativeProgram } from "../support/cached-compiler.ts";
-import { createRack, type Rack } from "../support/netns.ts";
-import { testMember } from "../support/peer-pair.ts";
+import { cachedNativeProgram } from "../support/jobs/cached-compiler.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
+import { testMember } from "../support/cluster/peer-pair.ts";
 
 /**
  * Two agents whose placer prefers the other machine. They share `shared`, and each has its own files in `local`. Needs
@@ -52,7 +52,7 @@ before(async () => {
     const options = { own: id, members, program, socket: socketOf(id), shared: [shared], port: 7946 };
     const driver = [
       process.execPath,
-      join(import.meta.dirname, "../support/job-agent-driver.ts"),
+      join(import.meta.dirname, "../support/jobs/job-agent-driver.ts"),
       JSON.stringify(options),
     ];
     const mounts = id === 1 ? [] : ["unshare", "--mount", "sh", "-ec", `${nodeMounts}; exec "$@"`, "sh"];

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { probes, verdict } from "../../server/testbed/lab/kvm-probe.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { scaled } from "../support/time-limit.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { scaled } from "../support/general/time-limit.ts";
 
 test("a QEMU that works passes the probe for KVM: tried with its emulator, which every machine has", async (t) => {
   const file = join(temporaryDirectory(t), "boot-sector");

@@ -10,8 +10,8 @@ import { makeNetwork } from "../../server/testbed/lab/network.ts";
 import { labPaths } from "../../server/testbed/lab/paths.ts";
 import { removeLab } from "../../server/testbed/lab/removal.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 test("doctor finds a lab's interface, and the lab has the defaults of init", timeLimit(180), async (t) => {
   const paths = labPaths(`doctor${process.pid}`);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { execa } from "execa";
-import { buildDeb } from "../support/installed.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { buildDeb } from "../support/installation/installed.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 test("lintian reports no errors in the Debian package", async (t) => {
   const deb = await buildDeb(temporaryDirectory(t));

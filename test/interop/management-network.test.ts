@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { pinnedNode, provisionCommand } from "../../server/paths.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { createRack, type Rack, type RackHost } from "../support/netns.ts";
-import { leaseByUdhcpc } from "../support/udhcpc.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { createRack, type Rack, type RackHost } from "../support/network/netns.ts";
+import { leaseByUdhcpc } from "../support/dhcp/udhcpc.ts";
+import { until } from "../support/general/until.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "provision-test-"));
 const bmcMac = "52:54:00:16:00:11";

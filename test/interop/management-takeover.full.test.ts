@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMachines, formPair, type Machine } from "../support/pair-machines.ts";
-import { until } from "../support/until.ts";
+import { createMachines, formPair, type Machine } from "../support/standby/pair-machines.ts";
+import { until } from "../support/general/until.ts";
 
 test("the management network is separated on both heads, and moves with a takeover", async (t) => {
   const machines = await createMachines(

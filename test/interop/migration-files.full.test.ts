@@ -1,11 +1,11 @@
 /** Moves jobs that have local files, with the real CRIU. Each agent has its own /var/tmp, /dev/shm and /srv; /tmp holds the rack itself. */
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, it } from "node:test";
-import { criuCommand } from "../support/criu-image.ts";
-import { killMigratables, type MigratableJob } from "../support/migration-job.ts";
-import { createMigrationRack, type MigrationRack } from "../support/migration-rack.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { criuCommand } from "../support/images/criu-image.ts";
+import { killMigratables, type MigratableJob } from "../support/migration/migration-job.ts";
+import { createMigrationRack, type MigrationRack } from "../support/migration/migration-rack.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 let rack: MigrationRack;
 let criu: string;

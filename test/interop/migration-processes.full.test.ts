@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "node:test";
-import { criuCommand } from "../support/criu-image.ts";
-import { killMigratables } from "../support/migration-job.ts";
-import { createMigrationRack, type MigrationRack } from "../support/migration-rack.ts";
-import { checkOut } from "../support/release-checkout.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { criuCommand } from "../support/images/criu-image.ts";
+import { killMigratables } from "../support/migration/migration-job.ts";
+import { createMigrationRack, type MigrationRack } from "../support/migration/migration-rack.ts";
+import { checkOut } from "../support/releases/release-checkout.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 /** What a migratable job sees of processes and mounts, with real agents and the real CRIU. */
 let rack: MigrationRack;

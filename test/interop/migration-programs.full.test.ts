@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { after, afterEach, before, describe, it } from "node:test";
 import { execa } from "execa";
-import { criuCommand } from "../support/criu-image.ts";
-import { killMigratables, type MigratableJob } from "../support/migration-job.ts";
-import { createMigrationRack, type MigrationRack } from "../support/migration-rack.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { criuCommand } from "../support/images/criu-image.ts";
+import { killMigratables, type MigratableJob } from "../support/migration/migration-job.ts";
+import { createMigrationRack, type MigrationRack } from "../support/migration/migration-rack.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 let rack: MigrationRack;
 let criu: string;

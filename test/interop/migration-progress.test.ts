@@ -7,7 +7,7 @@ import { IncomingMove } from "../../agent/migration/incoming.ts";
 import { JobGroup } from "../../agent/migration/job-group.ts";
 import { loopback } from "../../agent/migration/loopback.ts";
 import { OutgoingMove, stallLimitMs } from "../../agent/migration/outgoing.ts";
-import { testMember } from "../support/peer-pair.ts";
+import { testMember } from "../support/cluster/peer-pair.ts";
 
 const nothing = () => undefined;
 const noResources = async () => ({ open: [], sockets: new Map() });

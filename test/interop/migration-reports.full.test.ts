@@ -4,9 +4,9 @@ import { type CampaignRack, startCampaignRack } from "../support/migration-campa
 import { reports } from "../support/migration-campaign/reports.ts";
 import { runPlainly, startJob } from "../support/migration-campaign/run.ts";
 import { inputOf } from "../support/migration-campaign/workload.ts";
-import { seededRandom } from "../support/seed.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { seededRandom } from "../support/general/seed.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 let rack: CampaignRack;
 

@@ -3,16 +3,16 @@ import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "node:test";
-import { criuCommand } from "../support/criu-image.ts";
+import { criuCommand } from "../support/images/criu-image.ts";
 import {
   assertUnmovedOutput,
   compileMigrationJob,
   killMigratables,
   type MigratableJob,
-} from "../support/migration-job.ts";
-import { createMigrationRack, type MigrationRack } from "../support/migration-rack.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+} from "../support/migration/migration-job.ts";
+import { createMigrationRack, type MigrationRack } from "../support/migration/migration-rack.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 /**
  * Real agents and the real CRIU, in network namespaces. The jobs are root's, since CRIU needs CAP_SYS_RESOURCE for those of other users

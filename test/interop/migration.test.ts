@@ -4,12 +4,12 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { after, afterEach, before, describe, it } from "node:test";
 import { execa } from "execa";
 import { stayingJobs } from "../../server/cli/commands/jobs/staying-jobs.ts";
-import { command } from "../support/boot-lab.ts";
-import { jobUser, killMigratables } from "../support/migration-job.ts";
-import { createMigrationRack, type MigrationRack } from "../support/migration-rack.ts";
-import { serveHead } from "../support/served-head.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { command } from "../support/lab/boot-lab.ts";
+import { jobUser, killMigratables } from "../support/migration/migration-job.ts";
+import { createMigrationRack, type MigrationRack } from "../support/migration/migration-rack.ts";
+import { serveHead } from "../support/head/served-head.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 /** Migratable jobs on real agents whose CRIU is missing or fails. migration.full.test.ts has the moves. */
 let rack: MigrationRack;

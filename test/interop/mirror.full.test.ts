@@ -20,11 +20,11 @@ import { orUndefined } from "../../server/base/lib/errors.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import type { HeadsResponse } from "../../server/state/model/responses/heads.ts";
 import { readOrEmpty } from "../../server/base/os/files.ts";
-import { createHeadPair, lastLogLines, type PairMachine } from "../support/head-pair.ts";
-import { writeImageVersions } from "../support/image-versions.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { createHeadPair, lastLogLines, type PairMachine } from "../support/standby/head-pair.ts";
+import { writeImageVersions } from "../support/images/image-versions.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 const versions = ["20260101-00000001", "20260102-00000002", "20260103-00000003"] as const;
 

@@ -29,9 +29,9 @@ import { unpack } from "../../server/nodes/image/unpack.ts";
 import { aptMirrorsScript, packageManagerScript, pinnedNode } from "../../server/paths.ts";
 import { hostArchitecture as architecture } from "../../server/state/model/image-architecture.ts";
 import type { Mirrors } from "../../server/state/model/mirrors.ts";
-import { signedRepository, writeFiles } from "../support/apt-repository.ts";
-import { rpmRepository } from "../support/rpm-repository.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { signedRepository, writeFiles } from "../support/images/apt-repository.ts";
+import { rpmRepository } from "../support/images/rpm-repository.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 const signal = new AbortController().signal;
 const environment = { PATH: process.env["PATH"] };

@@ -3,15 +3,15 @@ import { appendFileSync, cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { createHeadProcess } from "../support/head-process.ts";
-import { fillMetrics } from "../support/metrics-scene.ts";
-import { createRack } from "../support/netns.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { leaseByUdhcpc } from "../support/udhcpc.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { fillMetrics } from "../support/head/metrics-scene.ts";
+import { createRack } from "../support/network/netns.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { leaseByUdhcpc } from "../support/dhcp/udhcpc.ts";
+import { until } from "../support/general/until.ts";
 import { serveApi } from "../unit/admin/api/api-fixture.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { startReportingNodes } from "../support/reporting-nodes.ts";
+import { startReportingNodes } from "../support/netboot/reporting-nodes.ts";
 
 const shipped = join(import.meta.dirname, "../../packaging/monitoring");
 

@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { movingHead } from "../support/moving-head.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { movingHead } from "../support/standby/moving-head.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 test("a head moves to an empty machine with only its backup and its images", async (t) => {
   const images = temporaryDirectory(t);

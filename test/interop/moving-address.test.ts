@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
-import { createRack, type Rack, type RackHost } from "../support/netns.ts";
-import { until } from "../support/until.ts";
+import { createRack, type Rack, type RackHost } from "../support/network/netns.ts";
+import { until } from "../support/general/until.ts";
 
 const moving = ["10.77.0.1", "fd77::1"];
 
 /** Returns a function that holds the address for some milliseconds, and returns the number of interface changes so far. */
 function startHolder(rack: Rack, host: RackHost): (ms: number) => Promise<number> {
-  const driver = join(import.meta.dirname, "../support/moving-address-driver.ts");
+  const driver = join(import.meta.dirname, "../support/standby/moving-address-driver.ts");
   const child = rack.spawn(host, [process.execPath, driver], { stderr: "inherit" });
   const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream })[Symbol.asyncIterator]();
   return async (ms) => {

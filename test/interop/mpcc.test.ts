@@ -4,17 +4,17 @@ import { join } from "node:path";
 import { after, before, beforeEach, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
-import { unpackCondaPackage } from "../support/conda-forge.ts";
-import { longTest } from "../support/long-test.ts";
-import { digestsBelow } from "../support/small-project.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
+import { unpackCondaPackage } from "../support/general/conda-forge.ts";
+import { longTest } from "../support/general/long-test.ts";
+import { digestsBelow } from "../support/jobs/small-project.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 import {
   takeCompilations,
   type ToolProject,
   toolProjects,
   writeToolProject,
-} from "../support/tool-projects.ts";
+} from "../support/jobs/tool-projects.ts";
 
 /**
  * Runs real build tools with `mpmake --run` on n001, which has one CPU, and on n002. Both are full agents, and each has its own files in

@@ -5,9 +5,14 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { trees } from "../bench/source-trees.ts";
-import { createClusterRack } from "../support/cluster-rack.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { configureTinyLinux, linuxEnvironment, resultsIn, resultsOfMake } from "../support/tiny-linux.ts";
+import { createClusterRack } from "../support/cluster/cluster-rack.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import {
+  configureTinyLinux,
+  linuxEnvironment,
+  resultsIn,
+  resultsOfMake,
+} from "../support/jobs/tiny-linux.ts";
 
 /** Needs root, cgroup v2, the tools that build Linux, and a Debian mirror for its source. */
 const machines = 14;

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
-import { digestsBelow, writeSmallProject } from "../support/small-project.ts";
-import { scaled, timeLimit } from "../support/time-limit.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
+import { digestsBelow, writeSmallProject } from "../support/jobs/small-project.ts";
+import { scaled, timeLimit } from "../support/general/time-limit.ts";
 
 /** Builds a C project with mpmake on three full agents in network namespaces. Needs root, cgroup v2, make and a C compiler. */
 const parts = 24;

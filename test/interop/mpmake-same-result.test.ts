@@ -13,8 +13,8 @@ import {
   ofNode,
   read,
   work,
-} from "../support/mpmake-pair.ts";
-import { timeLimit } from "../support/time-limit.ts";
+} from "../support/jobs/mpmake-pair.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 describe("a recipe's result on a node", timeLimit(600), () => {
   it("counts if the programs and files are the same", async () => {

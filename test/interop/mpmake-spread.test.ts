@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { bash, nodes, read, work } from "../support/mpmake-pair.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { bash, nodes, read, work } from "../support/jobs/mpmake-pair.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 const isAtHome = "readlink /proc/self/ns/net | cmp -s - home";
 

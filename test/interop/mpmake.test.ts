@@ -16,9 +16,9 @@ import { after, before, beforeEach, describe, it } from "node:test";
 import { execa } from "execa";
 import { frame, twoTexts } from "../../agent/local/frames.ts";
 import { type LocalConnection, Native, type NativeJob } from "../../agent/local/native.ts";
-import { cachedNativeProgram } from "../support/cached-compiler.ts";
-import { scaled, timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { cachedNativeProgram } from "../support/jobs/cached-compiler.ts";
+import { scaled, timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 /**
  * Tests mpmake with the installed make and a fake agent that runs "remote" jobs on this machine. A recipe line detects from its

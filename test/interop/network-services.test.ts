@@ -8,10 +8,10 @@ import type { CheckJson } from "../../server/state/model/check.ts";
 import type { ComponentStatus, StatusResponse } from "../../server/state/model/responses/head.ts";
 import { pinnedNode, provisionCommand } from "../../server/paths.ts";
 import { processesIn } from "../../server/state/host/namespace.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { createRack, type Rack, type RackHost } from "../support/netns.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { createRack, type Rack, type RackHost } from "../support/network/netns.ts";
+import { until } from "../support/general/until.ts";
 
 // The head has the nodes' network, an uplink with the site's servers, and a third network that must stay apart.
 

@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import { bootBySerial, bootBySwitchPort, rehearse } from "../support/new-rack.ts";
+import { bootBySerial, bootBySwitchPort, rehearse } from "../support/inventory/new-rack.ts";
 
 test("200 machines of a delivery list boot in random order and get their names", (t) =>
   bootBySerial(t, 200, 4));

@@ -1,5 +1,5 @@
 import { describe, it } from "node:test";
-import { bootBySerial, bootBySwitchPort } from "../support/new-rack.ts";
+import { bootBySerial, bootBySwitchPort } from "../support/inventory/new-rack.ts";
 
 describe("machines that boot in random order get their names", { concurrency: true }, () => {
   it("from a delivery list", (t) => bootBySerial(t, 6, 20));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { NfsStatus } from "../../server/netboot/nfs/server.ts";
-import { alive, client, Head, root, until, url } from "../support/ganesha-scene.ts";
+import { alive, client, Head, root, until, url } from "../support/nfs/ganesha-scene.ts";
 
 it("the supervisor ends an NFS-Ganesha that hangs, and starts it again", async () => {
   const head = new Head();

@@ -17,8 +17,8 @@ import {
   shared,
   until,
   url,
-} from "../support/ganesha-scene.ts";
-import { timeLimit } from "../support/time-limit.ts";
+} from "../support/nfs/ganesha-scene.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 
 const staleHandle = 70;
 

@@ -3,8 +3,8 @@ import { chmodSync, chownSync, mkdirSync, readFileSync, writeFileSync } from "no
 import path from "node:path";
 import { before, test } from "node:test";
 import { withMount } from "../../server/testbed/lab/accounts.ts";
-import { directory, Head, shared } from "../support/ganesha-scene.ts";
-import { until } from "../support/until.ts";
+import { directory, Head, shared } from "../support/nfs/ganesha-scene.ts";
+import { until } from "../support/general/until.ts";
 
 // NFS-Ganesha on a head with its own /etc/passwd and /etc/group. The tests run in order.
 const gids = Array.from({ length: 20 }, (_, index) => 22_001 + index);

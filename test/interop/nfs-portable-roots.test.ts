@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { execa } from "execa";
 import { mountPointOf, type RootFile } from "../../server/netboot/nfs/root-mounts.ts";
 import type { NfsStatus } from "../../server/netboot/nfs/server.ts";
-import { directory, Head, until } from "../support/ganesha-scene.ts";
+import { directory, Head, until } from "../support/nfs/ganesha-scene.ts";
 
 /** Beyond 4 GiB, so that offsets need 64 bits. The files are sparse. */
 const markOffset = 5 * 2 ** 30 - 8;

@@ -11,11 +11,11 @@ import type { LogEntryResponse } from "../../server/state/model/responses/logs.t
 import type { ComponentStatus, StatusResponse } from "../../server/state/model/responses/head.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { createRack, type Rack } from "../support/netns.ts";
-import { overlayWithoutPrograms } from "../support/overlay-files.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
+import { overlayWithoutPrograms } from "../support/nodes/overlay-files.ts";
+import { until } from "../support/general/until.ts";
 
 // The node runs the sender of its overlay beside a real journald, in a mount namespace of its own. It uses TLS; `send` does not.
 

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { installationRoot } from "../../server/paths.ts";
-import { writeFiles } from "../support/apt-repository.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { writeFiles } from "../support/images/apt-repository.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 test("the container starts its head even if it cannot record the node image's version", async (t) => {
   const place = temporaryDirectory(t);

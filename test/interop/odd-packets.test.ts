@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { decode } from "../../server/netboot/dhcp/decode.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { createRack } from "../support/netns.ts";
-import { exchange, rawDhcp, type RawHeader, rawOption } from "../support/raw-packets.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { createRack } from "../support/network/netns.ts";
+import { exchange, rawDhcp, type RawHeader, rawOption } from "../support/network/raw-packets.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { until } from "../support/general/until.ts";
 
 const discover = rawOption(53, [1]);
 const pxe = rawOption(60, "PXEClient:Arch:00000:UNDI:002001");

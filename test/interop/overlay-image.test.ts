@@ -4,8 +4,8 @@ import { moveTag } from "../../server/nodes/image/tags.ts";
 import type { Mac } from "../../server/base/lib/mac.ts";
 import { hostArchitecture } from "../../server/state/model/image-architecture.ts";
 import type { ClusterNode } from "../../server/state/model/node.ts";
-import { writeImageVersions } from "../support/image-versions.ts";
-import { serveHead } from "../support/served-head.ts";
+import { writeImageVersions } from "../support/images/image-versions.ts";
+import { serveHead } from "../support/head/served-head.ts";
 
 const [first, second] = ["20260102-11111111", "20260103-22222222"];
 const mac = "52:54:00:00:00:01" as Mac;

@@ -3,8 +3,8 @@ import { chmodSync, chownSync, existsSync, mkdirSync, writeFileSync } from "node
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { cachedNativeProgram } from "../support/cached-compiler.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { cachedNativeProgram } from "../support/jobs/cached-compiler.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 /** Makes the calls with which CRIU reaches a job's files, and prints whether each succeeds. */
 const probe = `#define _GNU_SOURCE

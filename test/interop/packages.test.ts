@@ -7,9 +7,9 @@ import { programArchitecture } from "../../server/nodes/image/node-binary.ts";
 import { imageArchitectures } from "../../server/state/model/image-architecture.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { provisionVersion } from "../../server/paths.ts";
-import { writeFiles } from "../support/apt-repository.ts";
-import { eventually } from "../support/boot-lab.ts";
-import { createHeadProcess } from "../support/head-process.ts";
+import { writeFiles } from "../support/images/apt-repository.ts";
+import { eventually } from "../support/lab/boot-lab.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
 import {
   buildDeb,
   type Installed,
@@ -17,8 +17,8 @@ import {
   publicDirectory,
   runInstalled,
   unpackDeb,
-} from "../support/installed.ts";
-import { withRack } from "../support/netns.ts";
+} from "../support/installation/installed.ts";
+import { withRack } from "../support/network/netns.ts";
 
 const directory = publicDirectory();
 after(() => rmSync(directory, { recursive: true, force: true }));

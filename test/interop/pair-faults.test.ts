@@ -1,6 +1,6 @@
 import { test } from "node:test";
-import { faults } from "../support/pair-faults.ts";
-import { checkFaults } from "../support/pair-history.ts";
+import { faults } from "../support/standby/pair-faults.ts";
+import { checkFaults } from "../support/standby/pair-history.ts";
 
 // CI has the two faults after which the deposed head still runs. The lab's test crashes a head.
 const chosen = faults.filter(({ name }) => ["freeze provision serve", "partition"].includes(name));

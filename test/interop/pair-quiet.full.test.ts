@@ -7,10 +7,10 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { memberFiles } from "../../server/standby/membership.ts";
 import { readOrEmpty } from "../../server/base/os/files.ts";
-import { clientAddress, createHeadPair, type HeadPair } from "../support/head-pair.ts";
-import { until } from "../support/until.ts";
+import { clientAddress, createHeadPair, type HeadPair } from "../support/standby/head-pair.ts";
+import { until } from "../support/general/until.ts";
 
-const driver = join(import.meta.dirname, "../support/reconnecting-client-driver.ts");
+const driver = join(import.meta.dirname, "../support/standby/reconnecting-client-driver.ts");
 
 /** Returns true if etcd commits nothing for one takeover time. */
 async function isQuiet({ rack, witness: { member } }: HeadPair): Promise<boolean> {

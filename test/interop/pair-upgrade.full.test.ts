@@ -6,12 +6,12 @@ import { test } from "node:test";
 import type { HeadsResponse } from "../../server/state/model/responses/heads.ts";
 import { readOrEmpty } from "../../server/base/os/files.ts";
 import { provisionCommand, provisionVersion } from "../../server/paths.ts";
-import { writeImageVersions } from "../support/image-versions.ts";
-import { createMachines, formPair, type Machine, nodeNames } from "../support/pair-machines.ts";
-import { checkOut } from "../support/release-checkout.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { writeImageVersions } from "../support/images/image-versions.ts";
+import { createMachines, formPair, type Machine, nodeNames } from "../support/standby/pair-machines.ts";
+import { checkOut } from "../support/releases/release-checkout.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 const release = { commit: "ff603eab", version: "0.3.0" };
 const imageVersion = "20260101-00000001";

@@ -4,9 +4,15 @@ import { globSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { createMachines, formPair, invite, type Machine, nodeNames } from "../support/pair-machines.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { until } from "../support/until.ts";
+import {
+  createMachines,
+  formPair,
+  invite,
+  type Machine,
+  nodeNames,
+} from "../support/standby/pair-machines.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { until } from "../support/general/until.ts";
 
 const addNode = (machine: Machine, number: number): Promise<string> =>
   machine.run("add-node", `n${number}`, "--mac", `52:54:00:00:00:0${number}`);

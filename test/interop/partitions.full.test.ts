@@ -10,7 +10,7 @@ import { observe } from "../../agent/storage/observe.ts";
 import { statusOf } from "../../agent/storage/report.ts";
 import { runStorage } from "../../agent/storage/runner.ts";
 import type { Step } from "../../agent/storage/steps.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 // The agent's storage setup runs sfdisk, mkfs and mount on one loop device, and sees no other disk. Like those of an NVMe disk, its
 // partitions are named with a `p`.

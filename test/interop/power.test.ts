@@ -6,13 +6,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { provisionCommand } from "../../server/paths.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { startIpmiSimulator } from "../support/ipmi-simulator.ts";
-import { createRack } from "../support/netns.ts";
-import { RedfishMock } from "../support/redfish-mock.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { startIpmiSimulator } from "../support/hardware/ipmi-simulator.ts";
+import { createRack } from "../support/network/netns.ts";
+import { RedfishMock } from "../support/hardware/redfish-mock.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 test("DMTF's redfishtool can use the Redfish mock", async (t) => {
   const mock = await new RedfishMock().listen(t);

@@ -9,12 +9,12 @@ import { connectHead } from "../../agent/session/head-client.ts";
 import { upgradeStorage } from "../../server/state/model/older-agents.ts";
 import { storageWord } from "../../server/state/model/storage-word.ts";
 import { storageProblems } from "../../server/state/problems/storage-problems.ts";
-import { openBootRack } from "../support/boot-rack.ts";
-import { checkOut } from "../support/release-checkout.ts";
-import { idleMachine, runSimulatedAgent } from "../support/simulated-agent.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { troubledReport } from "../support/troubled-node.ts";
+import { openBootRack } from "../support/netboot/boot-rack.ts";
+import { checkOut } from "../support/releases/release-checkout.ts";
+import { idleMachine, runSimulatedAgent } from "../support/nodes/simulated-agent.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { troubledReport } from "../support/nodes/troubled-node.ts";
 import { raid5Reports } from "../unit/agent/storage/reports.ts";
 import { ownKey } from "../../server/state/problems/open-problem.ts";
 

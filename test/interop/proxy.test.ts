@@ -9,15 +9,15 @@ import type { EventsResponse } from "../../server/state/model/responses/events.t
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { read } from "../support/dhcp-scene.ts";
-import { foreignServer as foreign, startDnsmasq } from "../support/foreign-dhcp.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { createRack, type Rack } from "../support/netns.ts";
-import { type Datagram, readDatagrams } from "../support/pcap.ts";
-import type { PxeClientArguments, PxeClientResult } from "../support/pxe-client-driver.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { read } from "../support/dhcp/dhcp-scene.ts";
+import { foreignServer as foreign, startDnsmasq } from "../support/dhcp/foreign-dhcp.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
+import { type Datagram, readDatagrams } from "../support/network/pcap.ts";
+import type { PxeClientArguments, PxeClientResult } from "../support/dhcp/pxe-client-driver.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 /**
  * Our head beside dnsmasq, which gives out the addresses of 10.77.0.100 to .150 and knows nothing of booting. Needs root
@@ -92,7 +92,7 @@ describe("beside dnsmasq", () => {
   async function boot(name: string, given: Omit<PxeClientArguments, "mac">): Promise<PxeClientResult> {
     const host = rack.client(name);
     const words = JSON.stringify({ ...given, mac: host.mac });
-    const driver = join(support, "pxe-client-driver.ts");
+    const driver = join(support, "dhcp/pxe-client-driver.ts");
     const { stdout } = await rack.exec(host, [process.execPath, driver, words]);
     return JSON.parse(stdout) as PxeClientResult;
   }
@@ -223,7 +223,7 @@ describe("beside dnsmasq", () => {
     };
     const { stdout } = await rack.exec(host, [
       process.execPath,
-      join(support, "dhcp-noise-driver.ts"),
+      join(support, "dhcp/dhcp-noise-driver.ts"),
       ...words,
     ]);
     // Each message goes to two ports.
@@ -274,7 +274,7 @@ it("a head that gives out addresses is silent for machines of other networks", t
   });
   await process_.start();
   const stopCapture = await captureReplies(rack);
-  const noise = [process.execPath, join(support, "dhcp-noise-driver.ts"), "50", "foreign"];
+  const noise = [process.execPath, join(support, "dhcp/dhcp-noise-driver.ts"), "50", "foreign"];
   const { stdout } = await rack.exec(rack.client("noise"), noise);
   // One of its own at last: whatever the head had to say to the others, it has said before this.
   const own = ["udhcpc", "-i", "eth0", "-f", "-n", "-q", "-t", "1", "-T", "30", "-s", "/bin/true"];

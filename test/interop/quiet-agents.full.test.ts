@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
-import { until } from "../support/until.ts";
-import { sleepsOf } from "../support/wake-ups.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
+import { until } from "../support/general/until.ts";
+import { sleepsOf } from "../support/general/wake-ups.ts";
 
 /** Three agents that take no remote jobs, as on Slurm nodes. Needs root and a C compiler. */
 let cluster: ClusterRack;

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { execa } from "execa";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { longTest } from "../support/long-test.ts";
-import { createRack } from "../support/netns.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { longTest } from "../support/general/long-test.ts";
+import { createRack } from "../support/network/netns.ts";
 import {
   cacheAddress,
   cacheName,
@@ -17,10 +17,10 @@ import {
   damage,
   isVerified,
   startCache,
-} from "../support/rack-cache.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+} from "../support/netboot/rack-cache.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 const mebi = 2 ** 20;
 const imagePath = "/images/debian-13/20260101-00000000/0";

@@ -5,13 +5,13 @@ import { test } from "node:test";
 import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { createRack } from "../support/netns.ts";
-import { startReportingNodes } from "../support/reporting-nodes.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { createRack } from "../support/network/netns.ts";
+import { startReportingNodes } from "../support/netboot/reporting-nodes.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 const macOf = (number: number): string => `52:54:00:00:01:${number.toString(16).padStart(2, "0")}`;
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { replaceFile } from "../../server/base/os/files.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 for (const source of ["server/base/os/files.ts", "agent/lib/files.ts"]) {
   test(`${source}: on a full disk, replaceFile keeps the old file and leaves no other`, async (t) => {

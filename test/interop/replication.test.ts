@@ -22,11 +22,11 @@ import { LeaseLog } from "../../server/state/store/leases/lease-log.ts";
 import { databaseFile } from "../../server/state/store/state-files.ts";
 import type { Write } from "../../server/state/store/statements.ts";
 import { TokenStore } from "../../server/state/store/token-store.ts";
-import { damageTable } from "../support/damage-table.ts";
-import { type EtcdLink, startLoopbackEtcd } from "../support/loopback-etcd.ts";
-import { seededBytes } from "../support/seed.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { until } from "../support/until.ts";
+import { damageTable } from "../support/head/damage-table.ts";
+import { type EtcdLink, startLoopbackEtcd } from "../support/standby/loopback-etcd.ts";
+import { seededBytes } from "../support/general/seed.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { until } from "../support/general/until.ts";
 
 /** So long that a term ends only when a test ends it. */
 const neverMs = 600_000;

@@ -4,10 +4,10 @@ import { test } from "node:test";
 import type { RotationResponse } from "../../server/state/model/responses/rotations.ts";
 import type { Authority, KeptKeys } from "../../server/state/model/trust.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { backedUpSetting } from "../support/backup-settings.ts";
-import { clientAddress, createHeadPair, type PairMachine } from "../support/head-pair.ts";
-import { startReportingNodes } from "../support/reporting-nodes.ts";
-import { until } from "../support/until.ts";
+import { backedUpSetting } from "../support/head/backup-settings.ts";
+import { clientAddress, createHeadPair, type PairMachine } from "../support/standby/head-pair.ts";
+import { startReportingNodes } from "../support/netboot/reporting-nodes.ts";
+import { until } from "../support/general/until.ts";
 
 async function provision(head: PairMachine, ...words: string[]): Promise<string> {
   const { exitCode, stdout, stderr } = await head.provision(...words);

@@ -23,14 +23,14 @@ import type {
 import type { Authority, KeptKeys } from "../../server/state/model/trust.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
 import { makeAuthority } from "../../server/nodes/trust/authority.ts";
-import { backedUpSetting } from "../support/backup-settings.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { identity } from "../support/mesh-scene.ts";
-import { createRack, type Rack } from "../support/netns.ts";
-import { imageFiles, layRoot, writeTree } from "../support/node-root.ts";
-import { scaled } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { backedUpSetting } from "../support/head/backup-settings.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { identity } from "../support/cluster/mesh-scene.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
+import { imageFiles, layRoot, writeTree } from "../support/nodes/node-root.ts";
+import { scaled } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 import { readArchive } from "../unit/nodes/overlay/files/read-archive.ts";
 
 // A real head with its agent, and real agents whose roots are directories. n1 has an image without TLS, n2 has one with it, and n3 is

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { execa } from "execa";
 import { isolation } from "../runner/machine.ts";
 import { packageSelection } from "../runner/packages.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 const checkout = join(import.meta.dirname, "../..");
 

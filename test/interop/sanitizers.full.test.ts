@@ -6,7 +6,7 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { compileNativeProgram } from "../../server/nodes/overlay/files/native-program.ts";
 import { hostArchitecture } from "../../server/state/model/image-architecture.ts";
-import { cachedNativeProgram } from "../support/cached-compiler.ts";
+import { cachedNativeProgram } from "../support/jobs/cached-compiler.ts";
 
 // These tests run the tests of the native commands again, against a build with AddressSanitizer and UndefinedBehaviorSanitizer.
 
@@ -50,7 +50,7 @@ const options = [
     " ",
   ),
   `-DREPORT_PATH="${reports}/report"`,
-  join(checkout, "test/support/sanitizer-options.c"),
+  join(checkout, "test/support/jobs/sanitizer-options.c"),
 ];
 
 /** Returns and removes the reports that processes have written. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { execa } from "execa";
 import { provisionCommand } from "../../server/paths.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 /** Runs `provision setup` in a mount namespace, after the shell commands `prepare`, which get a directory as $d. */
 function setup(directory: string, prepare: string, ...words: string[]) {

@@ -11,9 +11,9 @@ import { removeSandbox } from "../../server/testbed/simulate/sandbox.ts";
 import { slurmLayout } from "../../server/workload/slurm/layout.ts";
 import { checkNewQueue } from "../../server/workload/slurm/own-files.ts";
 import { prepareQueue } from "../../server/workload/slurm/queue.ts";
-import { writeTree } from "../support/node-root.ts";
-import { offlineHead } from "../support/offline-head.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { writeTree } from "../support/nodes/node-root.ts";
+import { offlineHead } from "../support/head/offline-head.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 test("a lab's users do not replace or remove real home directories", async (t) => {
   const top = temporaryDirectory(t);

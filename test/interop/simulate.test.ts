@@ -8,13 +8,13 @@ import type { LeasesResponse } from "../../server/state/model/responses/leases.t
 import type { NodesResponse } from "../../server/state/model/responses/nodes.ts";
 import type { SimulationReport } from "../../server/testbed/simulate/report.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { createRack } from "../support/netns.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { cachedCompilerEnv } from "../support/cached-compiler.ts";
-import { headWithNodes } from "../support/head-with-nodes.ts";
-import { fullRun } from "../support/long-test.ts";
-import { scaled } from "../support/time-limit.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { createRack } from "../support/network/netns.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { cachedCompilerEnv } from "../support/jobs/cached-compiler.ts";
+import { headWithNodes } from "../support/head/head-with-nodes.ts";
+import { fullRun } from "../support/general/long-test.ts";
+import { scaled } from "../support/general/time-limit.ts";
 
 const command = join(import.meta.dirname, "../../scripts/provision");
 

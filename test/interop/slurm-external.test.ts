@@ -8,11 +8,11 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { silentLog } from "../../server/base/lib/log.ts";
 import { slurmComponent } from "../../server/wiring/programs.ts";
-import { writeFiles } from "../support/apt-repository.ts";
-import { anna, serveSlurmHead } from "../support/slurm-head.ts";
-import { slurmStandIn } from "../support/slurm-stand-in.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { until } from "../support/until.ts";
+import { writeFiles } from "../support/images/apt-repository.ts";
+import { anna, serveSlurmHead } from "../support/slurm/slurm-head.ts";
+import { slurmStandIn } from "../support/slurm/slurm-stand-in.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { until } from "../support/general/until.ts";
 
 /** Responds as Slurm 24.11's commands do for a controller with the node n1. The controller's state is in the files beside it. */
 const commands = `cd "$(dirname "$0")"

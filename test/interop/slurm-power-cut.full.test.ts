@@ -5,10 +5,10 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { readOrEmpty } from "../../server/base/os/files.ts";
-import { mountCuttableDisk } from "../support/cuttable-disk.ts";
-import { startSlurmRack, withoutCgroups } from "../support/slurm-rack.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { mountCuttableDisk } from "../support/head/cuttable-disk.ts";
+import { startSlurmRack, withoutCgroups } from "../support/slurm/slurm-rack.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 const disk = await mountCuttableDisk("1G");
 const rack = await startSlurmRack({ slurmDirectory: disk.directory });

@@ -7,14 +7,19 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import type { HeadsResponse } from "../../server/state/model/responses/heads.ts";
 import { readOrEmpty } from "../../server/base/os/files.ts";
-import { startFileServer } from "../support/file-server.ts";
-import { clientAddress, createHeadPair, lastLogLines, type PairMachine } from "../support/head-pair.ts";
-import { copyStoreToHeads } from "../support/pair-stores.ts";
-import { startReportingNodes } from "../support/reporting-nodes.ts";
-import { inTree, slurmStore, withoutCgroups } from "../support/slurm-rack.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { startFileServer } from "../support/nfs/file-server.ts";
+import {
+  clientAddress,
+  createHeadPair,
+  lastLogLines,
+  type PairMachine,
+} from "../support/standby/head-pair.ts";
+import { copyStoreToHeads } from "../support/standby/pair-stores.ts";
+import { startReportingNodes } from "../support/netboot/reporting-nodes.ts";
+import { inTree, slurmStore, withoutCgroups } from "../support/slurm/slurm-rack.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 test(
   "Slurm's jobs continue through a crash of the active head and a handover back",

@@ -3,8 +3,8 @@ import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { test } from "node:test";
 import { writeBundle } from "../../packaging/bundle.ts";
-import { freeUdpPort, snmpSecrets, startSwitch } from "../support/snmp-switch.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { freeUdpPort, snmpSecrets, startSwitch } from "../support/hardware/snmp-switch.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 // The bundle runs net-snmp in strict mode, for which it was not written.
 test("the packaged bundle loads net-snmp on demand, and reads a switch by SNMP v2c and v3", async (t) => {

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Administrator } from "../support/everyday-campaign/administrator.ts";
 import { namespaceSite } from "../support/everyday-campaign/namespace-site.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 const [address, spareAddress] = ["10.77.0.11", "10.77.0.12"];
 

@@ -8,10 +8,10 @@ import { parse } from "yaml";
 import type { SshHostKey } from "../../server/state/model/node.ts";
 import { generateSshHostKey } from "../../server/nodes/overlay/files/ssh-host-key.ts";
 import { provisionCommand } from "../../server/paths.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { createRack, type Rack } from "../support/netns.ts";
-import { ansibleCommand, sshdCommand, writeInventoryScript } from "../support/ssh-packages.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
+import { ansibleCommand, sshdCommand, writeInventoryScript } from "../support/nodes/ssh-packages.ts";
+import { until } from "../support/general/until.ts";
 
 // n1 to n3 run OpenSSH with their host keys from the inventory. n4 has another key, and n5 and n6 have no SSH server.
 

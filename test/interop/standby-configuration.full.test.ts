@@ -9,9 +9,9 @@ import {
   type Machine,
   nodeNames,
   patientTakeover,
-} from "../support/pair-machines.ts";
-import { editConfig, occupy } from "../support/standby-faults.ts";
-import { until } from "../support/until.ts";
+} from "../support/standby/pair-machines.ts";
+import { editConfig, occupy } from "../support/standby/standby-faults.ts";
+import { until } from "../support/general/until.ts";
 
 const append = (line: string) => (text: string) => `${text}${line}\n`;
 

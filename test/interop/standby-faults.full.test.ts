@@ -4,12 +4,12 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { orUndefined } from "../../server/base/lib/errors.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { writeImageVersions } from "../support/image-versions.ts";
-import { createMachines, formPair, type Machine, type Machines } from "../support/pair-machines.ts";
-import { seededRandom, testSeed } from "../support/seed.ts";
-import { imageVersion, standbyFaults } from "../support/standby-faults.ts";
-import { until } from "../support/until.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { writeImageVersions } from "../support/images/image-versions.ts";
+import { createMachines, formPair, type Machine, type Machines } from "../support/standby/pair-machines.ts";
+import { seededRandom, testSeed } from "../support/general/seed.ts";
+import { imageVersion, standbyFaults } from "../support/standby/standby-faults.ts";
+import { until } from "../support/general/until.ts";
 
 const takeoverSeconds = String(Number(process.env["PROVISION_TEST_TAKEOVER_MS"] ?? 6000) / 1000);
 

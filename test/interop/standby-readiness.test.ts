@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { loadConfig } from "../../server/state/config/load.ts";
 import { listenersOf } from "../../server/wiring/listeners.ts";
 import { memberPorts } from "../../server/standby/membership.ts";
-import { createMachines, formPair } from "../support/pair-machines.ts";
-import { editConfig, occupy } from "../support/standby-faults.ts";
+import { createMachines, formPair } from "../support/standby/pair-machines.ts";
+import { editConfig, occupy } from "../support/standby/standby-faults.ts";
 
 test("the standby rehearses with the ports of a real head, and both heads report the result", async (t) => {
   const machines = await createMachines(t);

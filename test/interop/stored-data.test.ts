@@ -6,9 +6,9 @@ import { test, type TestContext } from "node:test";
 import { execa } from "execa";
 import type { HistoryEntryResponse } from "../../server/state/model/responses/changes.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { createRack } from "../support/netns.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { createRack } from "../support/network/netns.ts";
 
 /** Starts a head whose state directory is a file system of 16 MiB. */
 async function startHead(t: TestContext): Promise<{ head: HeadProcess; socket: string; state: string }> {

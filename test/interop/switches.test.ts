@@ -8,11 +8,11 @@ import { macTableOf } from "../../server/nodes/discovery/mac-table.ts";
 import { readSwitch, recordSwitch } from "../../server/nodes/discovery/snmp.ts";
 import { collectHeadFiles } from "../../server/state/store/backups/collect.ts";
 import { sitePlaces } from "../../server/state/store/head-files.ts";
-import { discoveryScene, macOf } from "../support/discovery-scene.ts";
-import { hardwareWith, healthScene } from "../support/health-scene.ts";
-import { freeUdpPort, snmpSecrets, startSwitch } from "../support/snmp-switch.ts";
-import { replaySwitch } from "../support/snmprec.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { discoveryScene, macOf } from "../support/inventory/discovery-scene.ts";
+import { hardwareWith, healthScene } from "../support/nodes/health-scene.ts";
+import { freeUdpPort, snmpSecrets, startSwitch } from "../support/hardware/snmp-switch.ts";
+import { replaySwitch } from "../support/hardware/snmprec.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 const never = new AbortController().signal;
 const impatient = { responseMs: 100, totalMs: 60_000, rows: 1000 };

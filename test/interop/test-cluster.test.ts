@@ -7,14 +7,14 @@ import { provisionCommand } from "../../server/paths.ts";
 import { labAddresses } from "../../server/testbed/lab/lab-subnet.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
 import { headConfig } from "../../server/testbed/vagrant/head-config.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { createRack, type RackHost } from "../support/netns.ts";
-import { editDatabase } from "../support/offline-head.ts";
-import { RedfishMock } from "../support/redfish-mock.ts";
-import { startReportingNodes } from "../support/reporting-nodes.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { timeLimit } from "../support/time-limit.ts";
-import { until } from "../support/until.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { createRack, type RackHost } from "../support/network/netns.ts";
+import { editDatabase } from "../support/head/offline-head.ts";
+import { RedfishMock } from "../support/hardware/redfish-mock.ts";
+import { startReportingNodes } from "../support/netboot/reporting-nodes.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
 
 const production = "192.0.2.11";
 const realNode = "198.51.100.11";
@@ -65,7 +65,7 @@ async function createScene(t: TestContext) {
   let log = "";
   const mocks = rack.spawn(site, [
     process.execPath,
-    join(import.meta.dirname, "../support/production-driver.ts"),
+    join(import.meta.dirname, "../support/network/production-driver.ts"),
     "0.0.0.0",
   ]);
   mocks.stdout?.on("data", (chunk: Buffer) => (log += chunk.toString()));

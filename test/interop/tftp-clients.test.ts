@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, describe, it } from "node:test";
-import { type Rack, createRack } from "../support/netns.ts";
-import { filter, loseButAck0 } from "../support/packet-filters.ts";
+import { type Rack, createRack } from "../support/network/netns.ts";
+import { filter, loseButAck0 } from "../support/network/packet-filters.ts";
 
 /**
  * Independent TFTP clients fetch files from our server, each in a namespace of its own: tftp-hpa, atftp, curl, busybox
@@ -42,7 +42,7 @@ function curl(...options: string[]): ClientProgram {
 }
 
 function npmTftp(blockBytes: number, windowBlocks: number): ClientProgram {
-  const driver = [process.execPath, "--no-deprecation", join(support, "npm-tftp-driver.ts")];
+  const driver = [process.execPath, "--no-deprecation", join(support, "netboot/npm-tftp-driver.ts")];
   const terms = [String(blockBytes), String(windowBlocks)];
   return {
     get: (remote, local) => [...driver, "get", head, remote, local, ...terms],
@@ -81,7 +81,7 @@ before(async () => {
   mkdirSync(root);
   for (const size of [...sizes, lossySize]) writeFileSync(join(root, `file-${size}`), content(size));
   rack = await createRack({ clients: [{ name: "client", address: "10.77.0.5/24" }] });
-  const driver = join(support, "tftp-head-driver.ts");
+  const driver = join(support, "netboot/tftp-head-driver.ts");
   const server = rack.spawn(rack.head, [process.execPath, driver, rack.head.device, head, root]);
   assert.ok(server.stdout !== null && server.stdout !== undefined);
   lines = createInterface({ input: server.stdout })[Symbol.asyncIterator]();

@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, beforeEach, describe, it } from "node:test";
-import { type Rack, createRack } from "../support/netns.ts";
-import { double, filter, loseButAck0, reorder } from "../support/packet-filters.ts";
-import { seededBytes } from "../support/seed.ts";
-import { fullRun } from "../support/long-test.ts";
-import { scaled } from "../support/time-limit.ts";
+import { type Rack, createRack } from "../support/network/netns.ts";
+import { double, filter, loseButAck0, reorder } from "../support/network/packet-filters.ts";
+import { seededBytes } from "../support/general/seed.ts";
+import { fullRun } from "../support/general/long-test.ts";
+import { scaled } from "../support/general/time-limit.ts";
 
 /**
  * Files over networks that lose, double and reorder datagrams, made by packet filters in both namespaces. Needs root and
@@ -40,7 +40,7 @@ before(async () => {
   mkdirSync(root);
   writeFileSync(join(root, "loader"), content);
   rack = await createRack({ clients: [{ name: "client", address: `${address}/24` }] });
-  const driver = join(support, "tftp-head-driver.ts");
+  const driver = join(support, "netboot/tftp-head-driver.ts");
   const server = rack.spawn(rack.head, [process.execPath, driver, rack.head.device, head, root]);
   assert.ok(server.stdout !== null && server.stdout !== undefined);
   lines = createInterface({ input: server.stdout })[Symbol.asyncIterator]();

@@ -19,12 +19,12 @@ import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
 import { commonImageFiles } from "../../server/paths.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
 import { makeAuthority } from "../../server/nodes/trust/authority.ts";
-import { startCapture } from "../support/capture.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { createRack, type Rack } from "../support/netns.ts";
-import { imageFiles, writeTree } from "../support/node-root.ts";
-import { until } from "../support/until.ts";
+import { startCapture } from "../support/network/capture.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { createRack, type Rack } from "../support/network/netns.ts";
+import { imageFiles, writeTree } from "../support/nodes/node-root.ts";
+import { until } from "../support/general/until.ts";
 
 // curl is the loader here. The initrd's scripts run with the real openssl and cpio, and the agent is the one from the overlay.
 

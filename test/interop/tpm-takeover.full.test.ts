@@ -3,10 +3,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { clientAddress, createHeadPair } from "../support/head-pair.ts";
-import { type SoftwareTpm, startTpm } from "../support/software-tpm.ts";
-import { overlayUrl, startInitrd } from "../support/tpm-machine.ts";
-import { until } from "../support/until.ts";
+import { clientAddress, createHeadPair } from "../support/standby/head-pair.ts";
+import { type SoftwareTpm, startTpm } from "../support/hardware/software-tpm.ts";
+import { overlayUrl, startInitrd } from "../support/hardware/tpm-machine.ts";
+import { until } from "../support/general/until.ts";
 
 test("a standby that takes over knows the node's TPM, and accepts a proof that the other head has asked for", async (t) => {
   const { rack, heads, ready } = await createHeadPair(t, { nfsBackend: "none" });

@@ -7,13 +7,13 @@ import { ownArchitecture } from "../../common/architecture.ts";
 import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
 import type { NodeResponse } from "../../server/state/model/responses/nodes.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
-import { eventually } from "../support/boot-lab.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { readFromHead } from "../support/head-socket.ts";
-import { createRack } from "../support/netns.ts";
-import { type SoftwareTpm, startTpm } from "../support/software-tpm.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { type InitrdBoot, overlayUrl, startInitrd } from "../support/tpm-machine.ts";
+import { eventually } from "../support/lab/boot-lab.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { readFromHead } from "../support/head/head-socket.ts";
+import { createRack } from "../support/network/netns.ts";
+import { type SoftwareTpm, startTpm } from "../support/hardware/software-tpm.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { type InitrdBoot, overlayUrl, startInitrd } from "../support/hardware/tpm-machine.ts";
 import { provisionOrThrow } from "../unit/cli/in-process.ts";
 
 // The initrd's scripts run with tpm2-tools and swtpm against a real head. All machines share one network namespace, so each of them has

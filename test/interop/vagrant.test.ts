@@ -4,7 +4,7 @@ import { appendFileSync, cpSync, mkdirSync, rmSync, writeFileSync } from "node:f
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { provisionCommand, vagrantDirectory } from "../../server/paths.ts";
-import { createLibvirtHost, type LibvirtHost } from "../support/libvirt-host.ts";
+import { createLibvirtHost, type LibvirtHost } from "../support/installation/libvirt-host.ts";
 
 describe("the Vagrantfile", () => {
   let host: LibvirtHost;

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { provisionCommand } from "../../server/paths.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
-import { scaled } from "../support/time-limit.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
+import { scaled } from "../support/general/time-limit.ts";
 
 /** Types each argument and Tab into an interactive zsh on a terminal, and prints the command line that results. */
 const typist = String.raw`

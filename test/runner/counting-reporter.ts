@@ -1,5 +1,5 @@
 import type { TestEvent } from "node:test/reporters";
-import { scaled } from "../support/time-limit.ts";
+import { scaled } from "../support/general/time-limit.ts";
 
 /** A test that fails often leaves a server or a timer behind, which would delay its report until the runner's limit. */
 function endLingeringProcess(): void {

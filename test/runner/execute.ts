@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { scaled } from "../support/time-limit.ts";
+import { scaled } from "../support/general/time-limit.ts";
 import { isolation } from "./machine.ts";
 import { type Job, needsRoot } from "./plan.ts";
 import { type Counts, nowMs, type Outcome } from "./schedule.ts";

@@ -1,7 +1,7 @@
 import { setMaxListeners } from "node:events";
 import { globSync, readFileSync, statSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { cachedCompilerEnv } from "../support/cached-compiler.ts";
+import { cachedCompilerEnv } from "../support/jobs/cached-compiler.ts";
 import { acceleratorFor } from "./accelerator.ts";
 import { batchUnitTests } from "./batches.ts";
 import { execute } from "./execute.ts";

@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { timeFactor } from "../support/time-limit.ts";
+import { timeFactor } from "../support/general/time-limit.ts";
 import type { Selection } from "./levels.ts";
 import { isSubject, subjectNames } from "./subjects.ts";
 

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { syncBuiltinESMExports } from "node:module";
 import { after, beforeEach, describe, mock } from "node:test";
 import { pathToFileURL } from "node:url";
-import { restartSeededBytes } from "../support/seed.ts";
-import { timeLimit } from "../support/time-limit.ts";
+import { restartSeededBytes } from "../support/general/seed.ts";
+import { timeLimit } from "../support/general/time-limit.ts";
 import { ownProcessMarker } from "./batches.ts";
 
 // The tests of commands set this zone when they load, which must not change it for the later files.

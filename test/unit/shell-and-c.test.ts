@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { checkC } from "../static/checkers.ts";
 import { exemptionErrors } from "../static/exemptions.ts";
 import { filesOf, languageOf } from "../static/sources.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 
 function checkoutWith(t, files: Record<string, string>) {
   const root = temporaryDirectory(t);

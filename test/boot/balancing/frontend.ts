@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import type { ServiceResponse } from "../../../server/state/model/responses/services.ts";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { readFromHead } from "../../support/head-socket.ts";
-import { startLoad } from "../../support/open-load.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { readFromHead } from "../../support/head/head-socket.ts";
+import { startLoad } from "../../support/frontend/open-load.ts";
 
 const url = "http://10.77.0.1/";
 const allUp = "n001:up n002:up n003:up";
@@ -40,7 +40,10 @@ export function frontendTests({ on, lab, provision, paths, waitForPhase }: BootL
   const waitForEveryNode = (): Promise<true> => waitForResponders(allUp, "n001 n002 n003");
 
   test("curl reaches a web server on each node", async () => {
-    const source = readFileSync(join(import.meta.dirname, "../../support/web-server-driver.ts"), "utf8");
+    const source = readFileSync(
+      join(import.meta.dirname, "../../support/frontend/web-server-driver.ts"),
+      "utf8",
+    );
     writeFileSync(join(paths.shared, "web-server.mjs"), stripTypeScriptTypes(source));
     await Promise.all(["n001", "n002", "n003"].map(startServer));
     const words = ["add-service", "web", "--nodes", "all", "--port", "8080", "--listen", ":80"];

@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, before, test } from "node:test";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { labJobs } from "../../support/lab-jobs.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { labJobs } from "../../support/lab/lab-jobs.ts";
 import {
   assertUnmovedOutput,
   compileMigrationJob,
   killMigratables,
   type MigratableJob,
-} from "../../support/migration-job.ts";
-import { scaled } from "../../support/time-limit.ts";
+} from "../../support/migration/migration-job.ts";
+import { scaled } from "../../support/general/time-limit.ts";
 
 const nodes = ["n001", "n002", "n003"];
 

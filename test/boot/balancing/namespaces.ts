@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { afterEach, test } from "node:test";
-import { type BootLab, eventually } from "../../support/boot-lab.ts";
-import { labJobs } from "../../support/lab-jobs.ts";
-import { killMigratables } from "../../support/migration-job.ts";
+import { type BootLab, eventually } from "../../support/lab/boot-lab.ts";
+import { labJobs } from "../../support/lab/lab-jobs.ts";
+import { killMigratables } from "../../support/migration/migration-job.ts";
 
 /** Registers the tests that need a node's kernel, with pre-dumps, NFS and autofs, for a lab with the nodes n001 and n002. */
 export function namespaceTests(cluster: BootLab): void {

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { loadavg } from "node:os";
 import { afterEach, before, test } from "node:test";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { labJobs } from "../../support/lab-jobs.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { labJobs } from "../../support/lab/lab-jobs.ts";
 import {
   assertUnmovedOutput,
   compileMigrationJob,
   killMigratables,
   type MigratableJob,
-} from "../../support/migration-job.ts";
-import { asUserIn } from "../../support/same-files.ts";
+} from "../../support/migration/migration-job.ts";
+import { asUserIn } from "../../support/jobs/same-files.ts";
 
 const nodes = ["n001", "n002", "n003"];
 const size = ["2", "10"];

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { longTest } from "../../support/long-test.ts";
-import type { ListReport } from "../../support/task-list.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { longTest } from "../../support/general/long-test.ts";
+import type { ListReport } from "../../support/jobs/task-list.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const limit = timeLimit(1800);
 

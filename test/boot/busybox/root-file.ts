@@ -11,11 +11,11 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
-import { type BootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { readsAgainAfter, stopHead } from "../../support/lab-root.ts";
-import { longTest } from "../../support/long-test.ts";
-import { flipByte } from "../../support/root-file.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { type BootLab, eventually, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { readsAgainAfter, stopHead } from "../../support/lab/lab-root.ts";
+import { longTest } from "../../support/general/long-test.ts";
+import { flipByte } from "../../support/nfs/root-file.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 /** Registers the tests of the root file. The head must have `nfs.portableRoots`, n001 must be up from NFS, and n002 from RAM. */
 export function testRootFile(rack: BootLab): void {

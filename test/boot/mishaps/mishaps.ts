@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { freezeKernel } from "../../support/freeze-kernel.ts";
-import { greedy } from "../../support/greedy-scripts.ts";
-import { labJobs } from "../../support/lab-jobs.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { freezeKernel } from "../../support/lab/freeze-kernel.ts";
+import { greedy } from "../../support/lab/greedy-scripts.ts";
+import { labJobs } from "../../support/lab/lab-jobs.ts";
 
 export type Mishap = {
   name: string;
@@ -26,7 +26,7 @@ export function useSettableClock(file: string): (byMs: number) => void {
   setBack(0);
   process.env["PROVISION_TEST_CLOCK_FILE"] = file;
   process.env["NODE_OPTIONS"] =
-    `--import=${join(import.meta.dirname, "../../support/stepped-clock-driver.ts")}`;
+    `--import=${join(import.meta.dirname, "../../support/head/stepped-clock-driver.ts")}`;
   return setBack;
 }
 

@@ -10,9 +10,9 @@ import { createImageCatalog } from "../../../server/nodes/image/versions.ts";
 import { copyRoot } from "../../../server/nodes/image/workspace.ts";
 import { silentLog } from "../../../server/base/lib/log.ts";
 import { hostArchitecture } from "../../../server/state/model/image-architecture.ts";
-import { buildPackage, type TestPackage, writeFiles } from "../../support/apt-repository.ts";
-import { privateStore } from "../../support/private-store.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { buildPackage, type TestPackage, writeFiles } from "../../support/images/apt-repository.ts";
+import { privateStore } from "../../support/images/private-store.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const images = await privateStore("debian-13");
 after(() => images.remove());

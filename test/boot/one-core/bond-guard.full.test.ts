@@ -6,11 +6,11 @@ import { execa } from "execa";
 import { newcArchive } from "../../../server/base/lib/cpio.ts";
 import { nativeProgram } from "../../../server/nodes/overlay/files/native-program.ts";
 import { labKernelArguments } from "../../../server/testbed/lab/kernel-arguments.ts";
-import { checkout, imageStore } from "../../support/boot-lab.ts";
-import { debianImage } from "../../support/image-programs.ts";
-import { imageModules, librariesOf } from "../../support/storage-guest-initrd.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { checkout, imageStore } from "../../support/lab/boot-lab.ts";
+import { debianImage } from "../../support/images/image-programs.ts";
+import { imageModules, librariesOf } from "../../support/storage/storage-guest-initrd.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const scenarios = {
   vlan: "a bond whose target is on a VLAN leaves an isolated switch, and returns",
@@ -37,7 +37,7 @@ function initrd(mexec: string): Uint8Array {
     "/lib64/ld-linux-x86-64.so.2": `${root}/usr/lib/x86_64-linux-gnu/ld-linux-x86-64.so.2`,
     "/bin/busybox": join(imageStore, "busybox/current/rootfs/usr/bin/busybox"),
     "/mexec": mexec,
-    "/init": join(checkout, "test/support/bond-guard-guest.sh"),
+    "/init": join(checkout, "test/support/network/bond-guard-guest.sh"),
   };
   const modules = imageModules(["bonding", "veth", "bridge", "8021q", "sch_ingress", "cls_u32", "act_gact"]);
   return newcArchive([

@@ -3,13 +3,13 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import type { LoaderKind } from "../../../server/state/model/arch.ts";
-import { eventually } from "../../support/boot-lab.ts";
-import { type FirmwareMachine, startFirmwareMachine } from "../../support/firmware-machine.ts";
-import { createHeadProcess } from "../../support/head-process.ts";
-import { createRack } from "../../support/netns.ts";
-import { debianInstaller, memtest } from "../../support/one-time-programs.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { eventually } from "../../support/lab/boot-lab.ts";
+import { type FirmwareMachine, startFirmwareMachine } from "../../support/netboot/firmware-machine.ts";
+import { createHeadProcess } from "../../support/head/head-process.ts";
+import { createRack } from "../../support/network/netns.ts";
+import { debianInstaller, memtest } from "../../support/netboot/one-time-programs.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const long = timeLimit(3600);
 

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { bootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { memtest } from "../../support/one-time-programs.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { memtest } from "../../support/netboot/one-time-programs.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const rack = bootLab();
 const machine = ["--nodes", "1", "--firmware", "bios", "--memory", "768", "--image", "busybox"];

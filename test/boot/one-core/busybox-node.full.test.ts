@@ -1,6 +1,6 @@
 import { after, before } from "node:test";
-import { bootLab, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { scaled } from "../../support/time-limit.ts";
+import { bootLab, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { scaled } from "../../support/general/time-limit.ts";
 import { testLostMemory } from "./busybox-node/health.ts";
 import { testTpm } from "./busybox-node/tpm.ts";
 

@@ -28,9 +28,9 @@ import {
   machineBefore,
   namespaceInode,
   tracesOf,
-} from "../../support/boot-lab.ts";
-import { fullRun, longTest } from "../../support/long-test.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+} from "../../support/lab/boot-lab.ts";
+import { fullRun, longTest } from "../../support/general/long-test.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 /**
  * n001 of the original cabinet, from its cluster file, with small disks and a fourth disk that holds a foreign file system.

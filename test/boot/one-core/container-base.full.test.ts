@@ -8,10 +8,10 @@ import { execa } from "execa";
 import express from "express";
 import { selectImage } from "../../../server/nodes/image/saved-images.ts";
 import { manifestOf } from "../../../server/nodes/image/versions.ts";
-import { writeFiles } from "../../support/apt-repository.ts";
-import { bootLab, expectSuccess } from "../../support/boot-lab.ts";
-import { privateStore } from "../../support/private-store.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { writeFiles } from "../../support/images/apt-repository.ts";
+import { bootLab, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { privateStore } from "../../support/images/private-store.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const taggedDigest = (directory: string, name: string): string =>
   selectImage({ format: "oci", directory }, { origin: directory, name }).id;

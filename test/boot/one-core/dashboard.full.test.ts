@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bootLab, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { inspect, launchBrowser, openPage, screenshot } from "../../support/browser.ts";
-import { scaled, timeLimit } from "../../support/time-limit.ts";
+import { bootLab, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { inspect, launchBrowser, openPage, screenshot } from "../../support/head/browser.ts";
+import { scaled, timeLimit } from "../../support/general/time-limit.ts";
 
 test(
   "in Chromium: log in, adopt a lab machine, watch it boot, read why it broke, and power-cycle it",

@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { bootLab, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { bootLab, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 import { testFastReboots } from "./debian-node/fast-reboots.ts";
 import { testShutdowns } from "./debian-node/shutdowns.ts";
 

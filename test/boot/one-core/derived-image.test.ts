@@ -10,10 +10,10 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { writeFiles } from "../../support/apt-repository.ts";
-import { expectSuccess } from "../../support/boot-lab.ts";
-import { privateStore } from "../../support/private-store.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { writeFiles } from "../../support/images/apt-repository.ts";
+import { expectSuccess } from "../../support/lab/boot-lab.ts";
+import { privateStore } from "../../support/images/private-store.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const images = await privateStore("busybox");
 after(() => images.remove());

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { appendFileSync, rmSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { readOrEmpty } from "../../../server/base/os/files.ts";
-import { bootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 // One node has a mirror and a scratch disk. Each test continues from the state that the previous one left.
 const { lab, on, provision, paths, nodeOf, waitForPhase } = bootLab();

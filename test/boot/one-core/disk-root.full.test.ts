@@ -6,10 +6,10 @@ import { execa } from "execa";
 import type { RootDiskReport } from "../../../common/root-disk.ts";
 import { appendHashTree } from "../../../server/nodes/image/verity.ts";
 import type { NodeResponse } from "../../../server/state/model/responses/nodes.ts";
-import { bootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { readFromHead } from "../../support/head-socket.ts";
-import { type PrivateStore, privateStore } from "../../support/private-store.ts";
-import { scaled } from "../../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { readFromHead } from "../../support/head/head-socket.ts";
+import { type PrivateStore, privateStore } from "../../support/images/private-store.ts";
+import { scaled } from "../../support/general/time-limit.ts";
 
 const { lab, on, paths, provision, waitForPhase, why } = bootLab();
 const timeout = 1_800_000;

@@ -4,16 +4,16 @@ import { join } from "node:path";
 import { after, afterEach, beforeEach, test } from "node:test";
 import { execa } from "execa";
 import { Tree } from "../../../server/nodes/image/foreign-tree.ts";
-import { writeFiles } from "../../support/apt-repository.ts";
-import { type BootLab, bootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
+import { writeFiles } from "../../support/images/apt-repository.ts";
+import { type BootLab, bootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
 import {
   assertGetsLiveUpdate,
   assertNoFailedUnit,
   assertRunsJob,
   importTree,
-} from "../../support/foreign-node.ts";
-import { foreignTree } from "../../support/foreign-trees.ts";
-import { privateStore } from "../../support/private-store.ts";
+} from "../../support/images/foreign-node.ts";
+import { foreignTree } from "../../support/images/foreign-trees.ts";
+import { privateStore } from "../../support/images/private-store.ts";
 
 // Each stand-in for another distribution boots with a bond under its root, a VLAN on that bond, a second bond and a RAID array.
 

@@ -15,11 +15,16 @@ import { copyRoot } from "../../../server/nodes/image/workspace.ts";
 import { silentLog } from "../../../server/base/lib/log.ts";
 import type { ImageVersion } from "../../../server/state/model/image.ts";
 import { architectureNames, hostArchitecture } from "../../../server/state/model/image-architecture.ts";
-import { writeFiles } from "../../support/apt-repository.ts";
-import { dkmsModule } from "../../support/dkms-module.ts";
-import { privateStore } from "../../support/private-store.ts";
-import { buildRpm, createRpmSigner, rpmRepository, type TestRpm } from "../../support/rpm-repository.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { writeFiles } from "../../support/images/apt-repository.ts";
+import { dkmsModule } from "../../support/images/dkms-module.ts";
+import { privateStore } from "../../support/images/private-store.ts";
+import {
+  buildRpm,
+  createRpmSigner,
+  rpmRepository,
+  type TestRpm,
+} from "../../support/images/rpm-repository.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 // The base image `el` stands in for Enterprise Linux. It is debian-13 with Debian's dnf and rpm and the os-release of an EL 9.
 

@@ -15,13 +15,13 @@ import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { execa, type ResultPromise } from "execa";
 import { writeSyntheticImage } from "../../../server/testbed/simulate/synthetic-image.ts";
-import { imageStore } from "../../support/boot-lab.ts";
-import { type CondaPackage, unpackCondaPackage } from "../../support/conda-forge.ts";
-import { el9Sysroot, gccLibraries } from "../../support/el-tree.ts";
-import { createHeadProcess, type HeadProcess } from "../../support/head-process.ts";
-import { createRack, type Rack } from "../../support/netns.ts";
-import { scaled } from "../../support/time-limit.ts";
-import { until } from "../../support/until.ts";
+import { imageStore } from "../../support/lab/boot-lab.ts";
+import { type CondaPackage, unpackCondaPackage } from "../../support/general/conda-forge.ts";
+import { el9Sysroot, gccLibraries } from "../../support/images/el-tree.ts";
+import { createHeadProcess, type HeadProcess } from "../../support/head/head-process.ts";
+import { createRack, type Rack } from "../../support/network/netns.ts";
+import { scaled } from "../../support/general/time-limit.ts";
+import { until } from "../../support/general/until.ts";
 
 /**
  * A real head, and nodes that are chroots with the glibc and the version of make of EL 8, 9 and 10. Each runs the agent and the commands
@@ -179,7 +179,7 @@ before(async () => {
   await execa("cc", [
     "-o",
     join(place, "old-kernel"),
-    join(import.meta.dirname, "../../support/old-kernel.c"),
+    join(import.meta.dirname, "../../support/jobs/old-kernel.c"),
   ]);
   rack = await createRack({
     clients: userlands.map((each) => ({ name: each.name, address: `${addressOf(each)}/24` })),

@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { bootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
+import { bootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
 import {
   assertGetsLiveUpdate,
   assertNoFailedUnit,
   assertRunsJob,
   importTree,
-} from "../../support/foreign-node.ts";
-import { foreignTree } from "../../support/foreign-trees.ts";
-import { privateStore } from "../../support/private-store.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+} from "../../support/images/foreign-node.ts";
+import { foreignTree } from "../../support/images/foreign-trees.ts";
+import { privateStore } from "../../support/images/private-store.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 // A Debian 12 tree with NetworkManager stands in for Enterprise Linux 9. Each test continues from the state of the previous one.
 

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-import { bootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { stopHead } from "../../support/lab-root.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { stopHead } from "../../support/lab/lab-root.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const rack = bootLab();
 const { lab, on, paths, waitForPhase } = rack;

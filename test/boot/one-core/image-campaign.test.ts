@@ -1,10 +1,10 @@
 import { test } from "node:test";
-import { runImageCampaign } from "../../support/image-campaign.ts";
-import { longTest } from "../../support/long-test.ts";
-import { testSeed } from "../../support/seed.ts";
-import { openSmallImage } from "../../support/small-image.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { runImageCampaign } from "../../support/images/image-campaign.ts";
+import { longTest } from "../../support/general/long-test.ts";
+import { testSeed } from "../../support/general/seed.ts";
+import { openSmallImage } from "../../support/images/small-image.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 async function campaign(t, seed: number, count: number): Promise<void> {
   const small = await openSmallImage(temporaryDirectory(t));

@@ -5,11 +5,11 @@ import { after, test } from "node:test";
 import { execa } from "execa";
 import { leftOut } from "../../../server/nodes/image/squashfs/pack.ts";
 import { createImageCatalog } from "../../../server/nodes/image/versions.ts";
-import { buildPackage } from "../../support/apt-repository.ts";
-import { bootLab, expectSuccess } from "../../support/boot-lab.ts";
-import { assertNoFailedUnit, assertRunsJob } from "../../support/foreign-node.ts";
-import { privateStore } from "../../support/private-store.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { buildPackage } from "../../support/images/apt-repository.ts";
+import { bootLab, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { assertNoFailedUnit, assertRunsJob } from "../../support/images/foreign-node.ts";
+import { privateStore } from "../../support/images/private-store.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const images = await privateStore("debian-13");
 const catalog = createImageCatalog(images.store);

@@ -4,11 +4,11 @@ import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import type { ImageVersion } from "../../../server/state/model/image.ts";
-import { command, expectSuccess, imageStore, type CommandResult } from "../../support/boot-lab.ts";
-import { removeOldStores } from "../../support/broken-images.ts";
-import { foreignTree } from "../../support/foreign-trees.ts";
-import { splitInitrd } from "../../support/initrd.ts";
-import { scaled, timeLimit } from "../../support/time-limit.ts";
+import { command, expectSuccess, imageStore, type CommandResult } from "../../support/lab/boot-lab.ts";
+import { removeOldStores } from "../../support/images/broken-images.ts";
+import { foreignTree } from "../../support/images/foreign-trees.ts";
+import { splitInitrd } from "../../support/images/initrd.ts";
+import { scaled, timeLimit } from "../../support/general/time-limit.ts";
 
 /** The image that was built here, as somebody else's: by way of an OCI layout that umoci has made. */
 const place = join(dirname(imageStore), `images-of-test-${process.pid}`);

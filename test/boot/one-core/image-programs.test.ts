@@ -8,9 +8,9 @@ import { runWithFiles } from "../../../server/nodes/overlay/checker-sandbox.ts";
 import { withKeptIncludes } from "../../../server/nodes/overlay/files/kept-includes.ts";
 import { textFile } from "../../../server/nodes/overlay/files/overlay-file.ts";
 import { passwordFiles } from "../../../server/nodes/overlay/files/sshd-passwords.ts";
-import { imageStore } from "../../support/boot-lab.ts";
-import { offlineHead } from "../../support/offline-head.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { imageStore } from "../../support/lab/boot-lab.ts";
+import { offlineHead } from "../../support/head/offline-head.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 
 const root = realpathSync(join(imageStore, "debian-13/current/rootfs"));
 const [main, dropIns] = ["/etc/ssh/sshd_config", "/etc/ssh/sshd_config.d"];

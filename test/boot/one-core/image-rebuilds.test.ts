@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
 import { referenceOf } from "../../../server/state/model/image.ts";
-import { writeFiles } from "../../support/apt-repository.ts";
-import { command, imageStore } from "../../support/boot-lab.ts";
-import { openSmallImage, service } from "../../support/small-image.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { writeFiles } from "../../support/images/apt-repository.ts";
+import { command, imageStore } from "../../support/lab/boot-lab.ts";
+import { openSmallImage, service } from "../../support/images/small-image.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "provision-rebuilds-"));
 const small = await openSmallImage(directory);

@@ -5,11 +5,11 @@ import { after, test } from "node:test";
 import { fileDigest } from "../../../server/nodes/image/inputs.ts";
 import { createImageCatalog, manifestOf } from "../../../server/nodes/image/versions.ts";
 import { type ImageVersion, referenceOf } from "../../../server/state/model/image.ts";
-import { buildPackage, writeFiles } from "../../support/apt-repository.ts";
-import { bootLab, expectSuccess } from "../../support/boot-lab.ts";
-import { dkmsModule } from "../../support/dkms-module.ts";
-import { privateStore } from "../../support/private-store.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { buildPackage, writeFiles } from "../../support/images/apt-repository.ts";
+import { bootLab, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { dkmsModule } from "../../support/images/dkms-module.ts";
+import { privateStore } from "../../support/images/private-store.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const images = await privateStore("debian-13");
 after(() => images.remove());

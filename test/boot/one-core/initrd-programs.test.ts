@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { reusableListPlace } from "../../../server/nodes/image/boot-files.ts";
-import { debianImage } from "../../support/image-programs.ts";
+import { debianImage } from "../../support/images/image-programs.ts";
 
 // Checks the common initrd of debian-13 after trim.sh, without booting it.
 

@@ -19,11 +19,11 @@ import { initrdRecordPlace } from "../../../server/nodes/image/initrd/initrd-rec
 import { onlyKernel } from "../../../server/nodes/image/initrd/kernel.ts";
 import { readModuleIndex, withDependencies } from "../../../server/nodes/image/initrd/module-index.ts";
 import { silentLog } from "../../../server/base/lib/log.ts";
-import { eventually, imageStore } from "../../support/boot-lab.ts";
-import { debianImage, imageProgram } from "../../support/image-programs.ts";
-import { splitInitrd } from "../../support/initrd.ts";
-import { longTest } from "../../support/long-test.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { eventually, imageStore } from "../../support/lab/boot-lab.ts";
+import { debianImage, imageProgram } from "../../support/images/image-programs.ts";
+import { splitInitrd } from "../../support/images/initrd.ts";
+import { longTest } from "../../support/general/long-test.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const { early, drivers } = splitInitrd(debianImage);
 const directory = mkdtempSync(join(tmpdir(), "provision-initrd-"));

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { bundleDriver, jsonAfter, runInGuest } from "../../support/nfs-guest.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { bundleDriver, jsonAfter, runInGuest } from "../../support/nfs/nfs-guest.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 test(
   "an idle client keeps its lock through a cut of 90 s and through restarts",

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { before, describe, it } from "node:test";
-import { bundleDriver, jsonAfter, runInGuest } from "../../support/nfs-guest.ts";
-import { smallRootFile } from "../../support/root-file.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { bundleDriver, jsonAfter, runInGuest } from "../../support/nfs/nfs-guest.ts";
+import { smallRootFile } from "../../support/nfs/root-file.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 /**
  * The kernel's NFS server, with a real kernel: the node image as a guest without network, which serves, mounts and asks

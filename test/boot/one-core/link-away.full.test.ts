@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-import { imageStore } from "../../support/boot-lab.ts";
-import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machine.ts";
-import { createHeadProcess } from "../../support/head-process.ts";
-import { createRack } from "../../support/netns.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { imageStore } from "../../support/lab/boot-lab.ts";
+import { eventsUntil, startFirmwareMachine } from "../../support/netboot/firmware-machine.ts";
+import { createHeadProcess } from "../../support/head/head-process.ts";
+import { createRack } from "../../support/network/netns.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const mac = "52:54:00:77:00:51";
 

@@ -1,6 +1,6 @@
 import { test } from "node:test";
-import { bootsFromLocalDisk } from "../../support/local-disk.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { bootsFromLocalDisk } from "../../support/lab/local-disk.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 test(
   "boot=local: GRUB starts the system on the disk, and iPXE the next UEFI boot entry",

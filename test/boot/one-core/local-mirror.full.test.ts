@@ -8,10 +8,10 @@ import { sealTree } from "../../../server/nodes/image/tree.ts";
 import { createImageCatalog, manifestOf } from "../../../server/nodes/image/versions.ts";
 import { imageDefinitions } from "../../../server/paths.ts";
 import type { ImageVersion } from "../../../server/state/model/image.ts";
-import { bootLab, command, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { copyDebianArchives } from "../../support/debian-mirror.ts";
-import { assertRunsJob } from "../../support/foreign-node.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { bootLab, command, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { copyDebianArchives } from "../../support/images/debian-mirror.ts";
+import { assertRunsJob } from "../../support/images/foreign-node.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 // Two heads without a network, each with its own image store. Each test continues from the one before.
 const place = join(dirname(imageStore), "test-images/local-mirror");

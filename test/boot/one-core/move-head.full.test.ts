@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { movingHead } from "../../support/moving-head.ts";
-import { privateStore } from "../../support/private-store.ts";
-import { timeLimit } from "../../support/time-limit.ts";
-import { until } from "../../support/until.ts";
+import { movingHead } from "../../support/standby/moving-head.ts";
+import { privateStore } from "../../support/images/private-store.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
+import { until } from "../../support/general/until.ts";
 
 test(
   "a head with Slurm moves to an empty machine with only its backup and its images",

@@ -5,8 +5,8 @@ import { execa } from "execa";
 import { taskProgram } from "../../../common/tasks.ts";
 import { tapName } from "../../../server/testbed/lab/addresses.ts";
 import { findMachine, turn } from "../../../server/testbed/lab/machines.ts";
-import { bootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const { lab, on, paths, provision, nodeOf, waitForPhase } = bootLab();
 const act = async (verb: string, ...words: string[]) =>

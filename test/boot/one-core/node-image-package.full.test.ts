@@ -5,11 +5,11 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { buildNodeImageDeb } from "../../../packaging/debian-package.ts";
 import { writeNodeImageTree } from "../../../packaging/node-image-tree.ts";
-import { imageStore } from "../../support/boot-lab.ts";
-import { buildPackages, publicDirectory } from "../../support/installed.ts";
-import { createRack, type Rack } from "../../support/netns.ts";
-import { timeLimit } from "../../support/time-limit.ts";
-import { bootNode, nodeIsUp, startTree, type TreeMachine } from "../../support/tree-machine.ts";
+import { imageStore } from "../../support/lab/boot-lab.ts";
+import { buildPackages, publicDirectory } from "../../support/installation/installed.ts";
+import { createRack, type Rack } from "../../support/network/netns.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
+import { bootNode, nodeIsUp, startTree, type TreeMachine } from "../../support/installation/tree-machine.ts";
 
 /** The life of provision-node-image on a minimal Debian 13 without a network or systemd. Each test continues from the one before. */
 const directory = publicDirectory();

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
-import { imageStore } from "../../support/boot-lab.ts";
-import { installWithNpm, publicDirectory, runInstalled } from "../../support/installed.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { imageStore } from "../../support/lab/boot-lab.ts";
+import { installWithNpm, publicDirectory, runInstalled } from "../../support/installation/installed.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 for (const source of ["tarball", "git"] as const) {
   test(`installed by npm from a ${source} source, lab up boots a node`, timeLimit(1200), async (t) => {

@@ -3,12 +3,12 @@ import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import { imageStore } from "../../support/boot-lab.ts";
-import { nodeAddress } from "../../support/head-vm.ts";
-import { buildPackages, publicDirectory } from "../../support/installed.ts";
-import { createRack, type Rack } from "../../support/netns.ts";
-import { timeLimit } from "../../support/time-limit.ts";
-import { bootNode, nodeIsUp, startTree, type TreeMachine } from "../../support/tree-machine.ts";
+import { imageStore } from "../../support/lab/boot-lab.ts";
+import { nodeAddress } from "../../support/installation/head-vm.ts";
+import { buildPackages, publicDirectory } from "../../support/installation/installed.ts";
+import { createRack, type Rack } from "../../support/network/netns.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
+import { bootNode, nodeIsUp, startTree, type TreeMachine } from "../../support/installation/tree-machine.ts";
 
 /** The head's OCI image, unpacked by umoci and started as a container engine would. Each test continues from the one before. */
 const directory = publicDirectory();

@@ -11,10 +11,10 @@ import {
   namespaceInode,
   tracesOf,
   waitForNoFindings,
-} from "../../support/boot-lab.ts";
-import { labJobs } from "../../support/lab-jobs.ts";
-import { jobUser } from "../../support/migration-job.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+} from "../../support/lab/boot-lab.ts";
+import { labJobs } from "../../support/lab/lab-jobs.ts";
+import { jobUser } from "../../support/migration/migration-job.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const rack = bootLab(`one-${process.pid}`);
 const { lab, on, nodeOf, paths, why, waitForPhase } = rack;

@@ -1,7 +1,7 @@
 import { after, test } from "node:test";
-import { bootLab, expectSuccess } from "../../support/boot-lab.ts";
-import { type PrivateStore, storeWithPackages } from "../../support/private-store.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { bootLab, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { type PrivateStore, storeWithPackages } from "../../support/images/private-store.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 import { packages, testOrdinaryLinux } from "./debian-node/ordinary-linux.ts";
 
 const rack = bootLab();

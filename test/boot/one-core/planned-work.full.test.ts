@@ -3,8 +3,8 @@ import { appendFileSync, rmSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readOrEmpty } from "../../../server/base/os/files.ts";
-import { bootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 // One node has a mirror. Each test continues from the state that the previous one left.
 const { lab, provision, paths, nodeOf, waitForPhase } = bootLab();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { execa } from "execa";
-import { bootLab, expectSuccess, imageStore } from "../../support/boot-lab.ts";
+import { bootLab, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
 import {
   cacheAddress,
   cacheName,
@@ -10,8 +10,8 @@ import {
   damage,
   isVerified,
   startCache,
-} from "../../support/rack-cache.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+} from "../../support/netboot/rack-cache.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const ip = (line: string) => execa("ip", line.split(" "));
 

@@ -1,9 +1,9 @@
 import { test } from "node:test";
 import { runSequence } from "../../support/raid-campaign/campaign.ts";
-import { testSeed } from "../../support/seed.ts";
-import { StorageGuest } from "../../support/storage-guest.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { testSeed } from "../../support/general/seed.ts";
+import { StorageGuest } from "../../support/storage/storage-guest.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 // To repeat a failed sequence first, set PROVISION_TEST_SEED to the seed in its message.
 test("200 faults, 30 of them power cuts, lose no data on the real kernel", timeLimit(7200), async (t) => {

@@ -1,8 +1,8 @@
 import { test } from "node:test";
 import { runSequence } from "../../support/raid-campaign/campaign.ts";
-import { StorageGuest } from "../../support/storage-guest.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { StorageGuest } from "../../support/storage/storage-guest.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 /** This seed cuts the power during the first sync of a RAID 5, and then drops two of its disks. */
 const seed = 56;

@@ -4,10 +4,10 @@ import { closeSync, openSync, writeSync } from "node:fs";
 import { test } from "node:test";
 import { RaidNode, type Shape } from "../../support/raid-campaign/raid-node.ts";
 import { SyncedData } from "../../support/raid-campaign/synced-data.ts";
-import { seededRandom } from "../../support/seed.ts";
-import { type GuestDisk, StorageGuest } from "../../support/storage-guest.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { seededRandom } from "../../support/general/seed.ts";
+import { type GuestDisk, StorageGuest } from "../../support/storage/storage-guest.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const mebibyte = 2 ** 20;
 

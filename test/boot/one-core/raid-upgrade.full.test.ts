@@ -5,10 +5,10 @@ import { after, test } from "node:test";
 import { parseDocument } from "yaml";
 import { signalProcess, waitForEnd } from "../../../server/base/os/processes.ts";
 import { openState } from "../../../server/testbed/lab/state.ts";
-import { type BootLab, bootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { keptStore, privateStore } from "../../support/private-store.ts";
-import { checkOut } from "../../support/release-checkout.ts";
-import { scaled, timeLimit } from "../../support/time-limit.ts";
+import { type BootLab, bootLab, eventually, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { keptStore, privateStore } from "../../support/images/private-store.ts";
+import { checkOut } from "../../support/releases/release-checkout.ts";
+import { scaled, timeLimit } from "../../support/general/time-limit.ts";
 
 const release = "0b015927";
 const place = join(dirname(imageStore), `images-of-test-${process.pid}`);

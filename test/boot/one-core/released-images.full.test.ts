@@ -3,12 +3,16 @@ import { rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
-import { writeFiles } from "../../support/apt-repository.ts";
-import { bootLab, command, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { assertGetsLiveUpdate, assertNoFailedUnit, assertRunsJob } from "../../support/foreign-node.ts";
-import { keptStore, privateStore } from "../../support/private-store.ts";
-import { checkOut } from "../../support/release-checkout.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { writeFiles } from "../../support/images/apt-repository.ts";
+import { bootLab, command, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import {
+  assertGetsLiveUpdate,
+  assertNoFailedUnit,
+  assertRunsJob,
+} from "../../support/images/foreign-node.ts";
+import { keptStore, privateStore } from "../../support/images/private-store.ts";
+import { checkOut } from "../../support/releases/release-checkout.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const release = "6fbfaa9";
 const place = join(dirname(imageStore), `images-of-test-${process.pid}`);

@@ -3,15 +3,21 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import { writeFiles } from "../../support/apt-repository.ts";
-import { imageStore } from "../../support/boot-lab.ts";
-import { createElTree } from "../../support/el-tree.ts";
-import { describeTree, treeChanges } from "../../support/file-tree.ts";
-import { buildPackages, publicDirectory } from "../../support/installed.ts";
-import { createRack, type Rack } from "../../support/netns.ts";
-import { buildRpm } from "../../support/rpm-repository.ts";
-import { timeLimit } from "../../support/time-limit.ts";
-import { bootNode, kernelMounts, nodeIsUp, startTree, type TreeMachine } from "../../support/tree-machine.ts";
+import { writeFiles } from "../../support/images/apt-repository.ts";
+import { imageStore } from "../../support/lab/boot-lab.ts";
+import { createElTree } from "../../support/images/el-tree.ts";
+import { describeTree, treeChanges } from "../../support/general/file-tree.ts";
+import { buildPackages, publicDirectory } from "../../support/installation/installed.ts";
+import { createRack, type Rack } from "../../support/network/netns.ts";
+import { buildRpm } from "../../support/images/rpm-repository.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
+import {
+  bootNode,
+  kernelMounts,
+  nodeIsUp,
+  startTree,
+  type TreeMachine,
+} from "../../support/installation/tree-machine.ts";
 
 /** The life of the rpm in a stand-in for Enterprise Linux 9, which has no systemd. Each test continues from the one before. */
 const directory = publicDirectory();

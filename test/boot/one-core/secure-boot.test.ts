@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import type { EventResponse } from "../../../server/state/model/responses/events.ts";
-import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machine.ts";
-import { createHeadProcess } from "../../support/head-process.ts";
-import { createRack } from "../../support/netns.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { scaled, timeLimit } from "../../support/time-limit.ts";
+import { eventsUntil, startFirmwareMachine } from "../../support/netboot/firmware-machine.ts";
+import { createHeadProcess } from "../../support/head/head-process.ts";
+import { createRack } from "../../support/network/netns.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { scaled, timeLimit } from "../../support/general/time-limit.ts";
 
 const mac = "52:54:00:77:00:42";
 

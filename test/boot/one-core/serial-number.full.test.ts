@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { writeSyntheticImage } from "../../../server/testbed/simulate/synthetic-image.ts";
-import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machine.ts";
-import { createHeadProcess } from "../../support/head-process.ts";
-import { createRack } from "../../support/netns.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { eventsUntil, startFirmwareMachine } from "../../support/netboot/firmware-machine.ts";
+import { createHeadProcess } from "../../support/head/head-process.ts";
+import { createRack } from "../../support/network/netns.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 /** BIOS gets iPXE, and UEFI gets GRUB by TFTP or by HTTP. */
 const machines = [

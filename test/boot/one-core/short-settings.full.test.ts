@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { bootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const { lab, on, paths, provision, nodeOf, waitForPhase } = bootLab();
 const run = async (...words: string[]) => expectSuccess(await provision(...words), words);

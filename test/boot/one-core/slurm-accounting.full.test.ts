@@ -14,8 +14,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { readOrEmpty, replaceFile } from "../../../server/base/os/files.ts";
-import { startSlurmRack, withoutCgroups } from "../../support/slurm-rack.ts";
-import { until } from "../../support/until.ts";
+import { startSlurmRack, withoutCgroups } from "../../support/slurm/slurm-rack.ts";
+import { until } from "../../support/general/until.ts";
 
 // The real MariaDB, slurmdbd, slurmctld and slurmd run in network namespaces. Each test continues from the one before.
 const rack = await startSlurmRack();

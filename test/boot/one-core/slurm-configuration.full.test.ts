@@ -3,8 +3,8 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { after, before, test } from "node:test";
-import { startSlurmRack } from "../../support/slurm-rack.ts";
-import { until } from "../../support/until.ts";
+import { startSlurmRack } from "../../support/slurm/slurm-rack.ts";
+import { until } from "../../support/general/until.ts";
 
 // The real slurmctld runs in a network namespace, and gets what administrators write.
 const rack = await startSlurmRack();

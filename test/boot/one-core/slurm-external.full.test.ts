@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JobStatusResponse } from "../../../server/state/model/responses/jobs.ts";
-import { readFromHead } from "../../support/head-socket.ts";
-import { machineDirectory, siteController } from "../../support/site-controller.ts";
-import { inTree, startSlurmRack, withoutCgroups } from "../../support/slurm-rack.ts";
-import { until } from "../../support/until.ts";
+import { readFromHead } from "../../support/head/head-socket.ts";
+import { machineDirectory, siteController } from "../../support/slurm/site-controller.ts";
+import { inTree, startSlurmRack, withoutCgroups } from "../../support/slurm/slurm-rack.ts";
+import { until } from "../../support/general/until.ts";
 
 // Debian's slurmctld runs in the network namespace of n2, and the real slurmd in that of n1. Each test continues from the one before.
 const rack = await startSlurmRack();

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { readIfExists } from "../../../server/base/os/files.ts";
-import { documentedCommands, mpiWalkThrough } from "../../support/documented-commands.ts";
-import { mpiProgram, twoRanks } from "../../support/mpi-program.ts";
-import { startSlurmRack, withoutCgroups } from "../../support/slurm-rack.ts";
-import { scaled } from "../../support/time-limit.ts";
-import { until } from "../../support/until.ts";
+import { documentedCommands, mpiWalkThrough } from "../../support/installation/documented-commands.ts";
+import { mpiProgram, twoRanks } from "../../support/slurm/mpi-program.ts";
+import { startSlurmRack, withoutCgroups } from "../../support/slurm/slurm-rack.ts";
+import { scaled } from "../../support/general/time-limit.ts";
+import { until } from "../../support/general/until.ts";
 
 // The real slurmctld and two real slurmd run in network namespaces. n1 has efficiency cores.
 const rack = await startSlurmRack();

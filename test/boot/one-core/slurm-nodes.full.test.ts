@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { GpuReport } from "../../../common/gpus.ts";
 import { readIfExists } from "../../../server/base/os/files.ts";
-import { loginUnitScript } from "../../support/slurm-logins.ts";
-import { startSlurmRack, withoutCgroups } from "../../support/slurm-rack.ts";
-import { until } from "../../support/until.ts";
+import { loginUnitScript } from "../../support/slurm/slurm-logins.ts";
+import { startSlurmRack, withoutCgroups } from "../../support/slurm/slurm-rack.ts";
+import { until } from "../../support/general/until.ts";
 
 // The real slurmctld, slurmd and sshd run in network namespaces. n1 has GPUs and a power switch, whose state is a file.
 const rack = await startSlurmRack();

@@ -5,10 +5,10 @@ import { after, test } from "node:test";
 import type { RotationResponse } from "../../../server/state/model/responses/rotations.ts";
 import type { SlurmSetup } from "../../../server/state/model/slurm.ts";
 import { readIfExists } from "../../../server/base/os/files.ts";
-import { backedUpSetting } from "../../support/backup-settings.ts";
-import { readFromHead } from "../../support/head-socket.ts";
-import { startSlurmRack } from "../../support/slurm-rack.ts";
-import { until } from "../../support/until.ts";
+import { backedUpSetting } from "../../support/head/backup-settings.ts";
+import { readFromHead } from "../../support/head/head-socket.ts";
+import { startSlurmRack } from "../../support/slurm/slurm-rack.ts";
+import { until } from "../../support/general/until.ts";
 
 // The real slurmctld and its munged run on the head. n1 runs the real slurmd, with a munged of its own.
 const rack = await startSlurmRack({ liveUpdates: true });

@@ -6,12 +6,12 @@ import type { RunSlurm } from "../../../server/workload/slurm/client.ts";
 import { SlurmComments } from "../../../server/workload/slurm/comments.ts";
 import { SlurmDrains } from "../../../server/workload/slurm/drains.ts";
 import { nodeComments, nodeStates } from "../../../server/workload/slurm/queries.ts";
-import { createRack } from "../../support/netns.ts";
-import { siteController } from "../../support/site-controller.ts";
-import { slurmStore, withoutCgroups } from "../../support/slurm-rack.ts";
-import { SlurmStates } from "../../support/slurm-states.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { until } from "../../support/until.ts";
+import { createRack } from "../../support/network/netns.ts";
+import { siteController } from "../../support/slurm/site-controller.ts";
+import { slurmStore, withoutCgroups } from "../../support/slurm/slurm-rack.ts";
+import { SlurmStates } from "../../support/slurm/slurm-states.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { until } from "../../support/general/until.ts";
 
 const updates = [
   ["State=DOWN", 'Reason="bad : DIMM "A1""'],

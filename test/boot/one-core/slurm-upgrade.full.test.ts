@@ -5,8 +5,8 @@ import { after, test } from "node:test";
 import { execa } from "execa";
 import { readOrEmpty } from "../../../server/base/os/files.ts";
 import type { SlurmUpgradeResponse } from "../../../server/state/model/responses/slurm.ts";
-import { startSlurmRack } from "../../support/slurm-rack.ts";
-import { until } from "../../support/until.ts";
+import { startSlurmRack } from "../../support/slurm/slurm-rack.ts";
+import { until } from "../../support/general/until.ts";
 
 // The real slurmctld, slurmdbd and MariaDB move to a copy of their image.
 const rack = await startSlurmRack();

@@ -5,9 +5,9 @@ import { test, type TestContext } from "node:test";
 import { execa } from "execa";
 import { selectModules } from "../../../server/nodes/image/initrd/select-modules.ts";
 import { smallInitrd, splitInitrd } from "../../../server/nodes/image/initrd/small-initrd.ts";
-import { debianImage, imageProgram } from "../../support/image-programs.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { deviceAliases } from "../../support/whole-initrd.ts";
+import { debianImage, imageProgram } from "../../support/images/image-programs.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { deviceAliases } from "../../support/images/whole-initrd.ts";
 
 const whole = await splitInitrd(readFileSync(join(debianImage, "initrd.img")));
 const firmware = join(debianImage, "rootfs/usr/lib/firmware");

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { bootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 test("a known node gets a small initrd, and the whole one after a change", timeLimit(3600), async (t) => {
   const { lab, provision, paths, eventsOf, nodeOf, why, waitForPhase } = bootLab(`small-${process.pid}`);

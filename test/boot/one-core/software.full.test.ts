@@ -6,11 +6,11 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import express from "express";
 import type { ImageVersion } from "../../../server/state/model/image.ts";
-import { buildPackage, signedRepository, writeFiles } from "../../support/apt-repository.ts";
-import { bootLab, expectSuccess } from "../../support/boot-lab.ts";
-import { dkmsModule } from "../../support/dkms-module.ts";
-import { privateStore } from "../../support/private-store.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { buildPackage, signedRepository, writeFiles } from "../../support/images/apt-repository.ts";
+import { bootLab, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { dkmsModule } from "../../support/images/dkms-module.ts";
+import { privateStore } from "../../support/images/private-store.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const { lab, on, waitForPhase } = bootLab(`software-${process.pid}`);
 const images = await privateStore("debian-13");

@@ -6,8 +6,8 @@ import { execa } from "execa";
 import { type Run, runProgram } from "../../../agent/lib/run-program.ts";
 import { mkfsArgv } from "../../../agent/storage/commands.ts";
 import { examineMembers, probeDevices } from "../../../agent/storage/probe.ts";
-import { imageProgram } from "../../support/image-programs.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { imageProgram } from "../../support/images/image-programs.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 
 /** The agent's probes against the programs of the node image, on loop devices. */
 const run: Run = ([program = "", ...args]) => runProgram([...imageProgram(program), ...args]);

@@ -4,16 +4,16 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { writeSyntheticImage } from "../../../server/testbed/simulate/synthetic-image.ts";
-import { imageStore } from "../../support/boot-lab.ts";
-import { startCertifiedAgent } from "../../support/certified-agent.ts";
-import { bundledAgent } from "../../support/cluster-rack.ts";
-import { createHeadProcess } from "../../support/head-process.ts";
-import { buildDeb, publicDirectory } from "../../support/installed.ts";
-import { createRack, type Rack } from "../../support/netns.ts";
-import { startSystemdMachine, type SystemdMachine } from "../../support/systemd-machine.ts";
-import { timeLimit } from "../../support/time-limit.ts";
-import { until } from "../../support/until.ts";
-import { startWaitingWork } from "../../support/waiting-work.ts";
+import { imageStore } from "../../support/lab/boot-lab.ts";
+import { startCertifiedAgent } from "../../support/cluster/certified-agent.ts";
+import { bundledAgent } from "../../support/cluster/cluster-rack.ts";
+import { createHeadProcess } from "../../support/head/head-process.ts";
+import { buildDeb, publicDirectory } from "../../support/installation/installed.ts";
+import { createRack, type Rack } from "../../support/network/netns.ts";
+import { startSystemdMachine, type SystemdMachine } from "../../support/installation/systemd-machine.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
+import { until } from "../../support/general/until.ts";
+import { startWaitingWork } from "../../support/jobs/waiting-work.ts";
 
 /** The jobs of a head that runs the Debian package under systemd. Each test continues from the one before. */
 const directory = publicDirectory();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { bootLab, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { scaled, timeLimit } from "../../support/time-limit.ts";
+import { bootLab, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { scaled, timeLimit } from "../../support/general/time-limit.ts";
 
 const { lab, on, provision } = bootLab();
 after(() => lab("down"));

@@ -19,10 +19,10 @@ import { processesIn } from "../../../server/state/host/namespace.ts";
 import type { CheckJson } from "../../../server/state/model/check.ts";
 import type { ComponentStatus, StatusResponse } from "../../../server/state/model/responses/head.ts";
 import { orUndefined } from "../../../server/base/lib/errors.ts";
-import { eventually, imageStore } from "../../support/boot-lab.ts";
-import { createHeadProcess, type HeadProcess } from "../../support/head-process.ts";
-import { readFromHead } from "../../support/head-socket.ts";
-import { createRack, type Rack } from "../../support/netns.ts";
+import { eventually, imageStore } from "../../support/lab/boot-lab.ts";
+import { createHeadProcess, type HeadProcess } from "../../support/head/head-process.ts";
+import { readFromHead } from "../../support/head/head-socket.ts";
+import { createRack, type Rack } from "../../support/network/netns.ts";
 import { provisionCommand } from "../../../server/paths.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "provision-test-"));

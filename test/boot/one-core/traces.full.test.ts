@@ -12,8 +12,8 @@ import {
   machineBefore,
   namespaceInode,
   tracesOf,
-} from "../../support/boot-lab.ts";
-import { scaled } from "../../support/time-limit.ts";
+} from "../../support/lab/boot-lab.ts";
+import { scaled } from "../../support/general/time-limit.ts";
 
 const { lab, name, paths } = bootLab();
 const machine = machineBefore();

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
-import { bootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
-import { freezeKernel } from "../../support/freeze-kernel.ts";
-import { scaled, timeLimit } from "../../support/time-limit.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
+import { freezeKernel } from "../../support/lab/freeze-kernel.ts";
+import { scaled, timeLimit } from "../../support/general/time-limit.ts";
 
 const rack = bootLab();
 const { lab, on, paths, provision, nodeOf, waitForPhase } = rack;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
 
 /** Each recipe waits for a recipe on another node, so the build ends only if it is spread. */
 const makefile = `parts := 1 2 3 4 5 6

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { longTest } from "../../support/long-test.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { longTest } from "../../support/general/long-test.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 /** Declares the tests of everyday administration. The lab must have n001 and n002 up, and they are up again afterwards. */
 export function testAdministration({ provision, on, waitForPhase, eventsOf }: BootLab): void {

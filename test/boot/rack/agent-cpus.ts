@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { printCpus } from "../../support/cpu-affinity.ts";
-import { labJobs } from "../../support/lab-jobs.ts";
-import { longTest } from "../../support/long-test.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { printCpus } from "../../support/jobs/cpu-affinity.ts";
+import { labJobs } from "../../support/lab/lab-jobs.ts";
+import { longTest } from "../../support/general/long-test.ts";
 
 /** Declares the test of the setting `agentCpus`. It boots n001 with two CPUs, and then with one again. */
 export function testAgentCpus(rack: BootLab): void {

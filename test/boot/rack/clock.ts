@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BootLab, eventually } from "../../support/boot-lab.ts";
+import { type BootLab, eventually } from "../../support/lab/boot-lab.ts";
 
 /** Writes a makefile on NFS and runs make at once, several times. Only a warning prints anything. */
 const makeAtOnce = `cd "$(mktemp -d -p /shared)" && for round in 1 2 3 4 5; do echo 'all:;' >Makefile; make -s 2>&1; done; rm -r "$PWD"`;

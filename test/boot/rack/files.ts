@@ -2,10 +2,16 @@ import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { before, test } from "node:test";
 import { execa } from "execa";
-import { type BootLab, eventually } from "../../support/boot-lab.ts";
-import { longTest } from "../../support/long-test.ts";
-import { asUserIn, createPrivateDirectory, installSameFiles, tools, uid } from "../../support/same-files.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { type BootLab, eventually } from "../../support/lab/boot-lab.ts";
+import { longTest } from "../../support/general/long-test.ts";
+import {
+  asUserIn,
+  createPrivateDirectory,
+  installSameFiles,
+  tools,
+  uid,
+} from "../../support/jobs/same-files.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const home = "/home/files";
 const rightRounds = "0 files missing, 0 old sizes, 0 stale builds";

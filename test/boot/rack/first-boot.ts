@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { WhyResponse } from "../../../server/state/model/responses/boots.ts";
 import type { NodesResponse } from "../../../server/state/model/responses/nodes.ts";
-import { type BootLab, eventually, waitForNoFindings } from "../../support/boot-lab.ts";
+import { type BootLab, eventually, waitForNoFindings } from "../../support/lab/boot-lab.ts";
 
 const nodes = [
   { name: "n001", ip: "10.77.0.11", mac: "52:54:00:77:00:01", firmware: "bios" },

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { labJobs } from "../../support/lab-jobs.ts";
-import { longTest } from "../../support/long-test.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { labJobs } from "../../support/lab/lab-jobs.ts";
+import { longTest } from "../../support/general/long-test.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 /** Declares the tests of GPUs and health checks. The lab must have n001 and n002 up, and they are in service again afterwards. */
 export function testHealth(rack: BootLab): void {

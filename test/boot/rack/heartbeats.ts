@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lostAfterMs, reportIntervalMs } from "../../../common/contract.ts";
 import type { StatusResponse } from "../../../server/state/model/responses/head.ts";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { readFromHead } from "../../support/head-socket.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { readFromHead } from "../../support/head/head-socket.ts";
 
 /** Declares the tests of a running node's traffic with the head. They restart the head. */
 export function heartbeatTests({ paths, lab, provision, on, eventsOf }: BootLab): void {

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JobRecord } from "../../../agent/jobs/job-record.ts";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { longTest } from "../../support/long-test.ts";
-import { scaled } from "../../support/time-limit.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { longTest } from "../../support/general/long-test.ts";
+import { scaled } from "../../support/general/time-limit.ts";
 import { asUserInShared, waitForState } from "./members.ts";
 
 const names = ["n001", "n002"];

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { greedy } from "../../support/greedy-scripts.ts";
-import { labJobs } from "../../support/lab-jobs.ts";
-import { longTest } from "../../support/long-test.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { greedy } from "../../support/lab/greedy-scripts.ts";
+import { labJobs } from "../../support/lab/lab-jobs.ts";
+import { longTest } from "../../support/general/long-test.ts";
 
 /** Declares the tests of the limits for users. The lab must have n001 up, and it is in service again afterwards. */
 export function testLimits(rack: BootLab): void {

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { stopHead } from "../../support/lab-root.ts";
-import { longTest } from "../../support/long-test.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { stopHead } from "../../support/lab/lab-root.ts";
+import { longTest } from "../../support/general/long-test.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 /** Takes a lock, waits for the file `restarted`, and writes through the locked descriptor. Linux fails that write if the lock is lost. */
 const holder = `cd /shared; exec 3>locked; flock 3; touch has-lock

@@ -1,4 +1,4 @@
-import { type BootLab, eventually } from "../../support/boot-lab.ts";
+import { type BootLab, eventually } from "../../support/lab/boot-lab.ts";
 
 /** Returns a line for root's shell on a node that runs a command as an ordinary user in /shared. */
 export const asUserInShared = (words: string): string =>

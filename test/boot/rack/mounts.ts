@@ -3,9 +3,9 @@ import { chownSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { type BootLab, checkout, eventually } from "../../support/boot-lab.ts";
-import { longTest } from "../../support/long-test.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import { type BootLab, checkout, eventually } from "../../support/lab/boot-lab.ts";
+import { longTest } from "../../support/general/long-test.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 const uid = 2001;
 

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { execa } from "execa";
 import type { LogEntryResponse } from "../../../server/state/model/responses/logs.ts";
 import { pinnedNode } from "../../../server/paths.ts";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { readFromHead } from "../../support/head-socket.ts";
-import { withRack } from "../../support/netns.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import { readFromHead } from "../../support/head/head-socket.ts";
+import { withRack } from "../../support/network/netns.ts";
 
 /** Returns the entries of a node that the lab's head has stored. */
 async function storedJournal({ paths }: BootLab, node: string): Promise<LogEntryResponse[]> {

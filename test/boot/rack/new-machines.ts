@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { EventsResponse } from "../../../server/state/model/responses/events.ts";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import type { BrokenImages } from "../../support/broken-images.ts";
-import { longTest } from "../../support/long-test.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
+import type { BrokenImages } from "../../support/images/broken-images.ts";
+import { longTest } from "../../support/general/long-test.ts";
 import { asUserInShared, waitForState } from "./members.ts";
 
 const names = ["n001", "n002"];

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { BootLab } from "../../support/boot-lab.ts";
-import { readsAgainAfter, stopHead } from "../../support/lab-root.ts";
-import { timeLimit } from "../../support/time-limit.ts";
+import type { BootLab } from "../../support/lab/boot-lab.ts";
+import { readsAgainAfter, stopHead } from "../../support/lab/lab-root.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
 
 /** Registers the tests of the root file system. n001 must be up from the root file, and n002 from the directory. */
 export function testRoots(rack: BootLab): void {

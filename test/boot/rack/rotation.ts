@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
 import { asUserInShared } from "./members.ts";
 
 /** Registers the test of `provision rotate`, for a lab whose nodes n001 and n002 are up. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
+import { type BootLab, eventually, expectSuccess } from "../../support/lab/boot-lab.ts";
 
 /** Registers the tests of the watchdog that need no reboot. n001 must be up with systemd. */
 export function testWatchdog({ on, provision }: BootLab): void {

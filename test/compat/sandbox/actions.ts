@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { parse } from "yaml";
 import type { Action, Json } from "../fixtures.ts";
-import { scaled } from "../../support/time-limit.ts";
+import { scaled } from "../../support/general/time-limit.ts";
 import { serveBmc } from "./bmc.ts";
 import { exchange } from "./dhcp.ts";
 import {

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import type { DhcpRequest, Json } from "../fixtures.ts";
-import { scaled } from "../../support/time-limit.ts";
+import { scaled } from "../../support/general/time-limit.ts";
 import { headAddress, relayAddress } from "./layout.ts";
 
 const [discover, request] = [1, 3];

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { isObject, type Json, setupSuite, type Step } from "../fixtures.ts";
-import { scaled } from "../../support/time-limit.ts";
+import { scaled } from "../../support/general/time-limit.ts";
 import { mountAccounts, resetAccounts } from "./accounts.ts";
 import { perform, type Session } from "./actions.ts";
 import { stopBmc } from "./bmc.ts";

@@ -7,7 +7,7 @@ import { buffer } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import { gunzipSync } from "node:zlib";
 import type { Json } from "../fixtures.ts";
-import { scaled } from "../../support/time-limit.ts";
+import { scaled } from "../../support/general/time-limit.ts";
 import { apiPort, headAddress, httpPort, socket } from "./layout.ts";
 import { parseMetrics } from "./metrics.ts";
 

@@ -7,7 +7,7 @@ import { connect, type Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import type { JournalRequest, Json, UpdateRequest } from "../fixtures.ts";
-import { scaled } from "../../support/time-limit.ts";
+import { scaled } from "../../support/general/time-limit.ts";
 import { readResponse, sendAsNode } from "./http.ts";
 import { headAddress, httpPort, logPort } from "./layout.ts";
 

@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import type { Json, SavedState, Step } from "../fixtures.ts";
-import { scaled } from "../../support/time-limit.ts";
+import { scaled } from "../../support/general/time-limit.ts";
 
 export type Job = {
   checkout: string;

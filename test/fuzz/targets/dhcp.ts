@@ -6,8 +6,8 @@ import { encode } from "../../../server/netboot/dhcp/encode.ts";
 import { option, type OptionRow, readOption } from "../../../server/state/dhcp-options/option-table.ts";
 import { printPacket } from "../../../server/netboot/dhcp/print.ts";
 import { DecodeError } from "../../../server/base/lib/errors.ts";
-import { goldenPacket, nodeOf, Scene } from "../../support/dhcp-scene.ts";
-import { ProxyScene } from "../../support/proxy-scene.ts";
+import { goldenPacket, nodeOf, Scene } from "../../support/dhcp/dhcp-scene.ts";
+import { ProxyScene } from "../../support/dhcp/proxy-scene.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const goldenDirectory = new URL("../../unit/netboot/dhcp/golden/", import.meta.url);

@@ -9,7 +9,7 @@ import { decodeSolicitation } from "../../../server/netboot/dhcp6/router-discove
 import { DecodeError } from "../../../server/base/lib/errors.ts";
 import type { Ipv6 } from "../../../server/base/lib/ipv6.ts";
 import type { Uuid } from "../../../server/state/model/machine-identity.ts";
-import { nodeOf } from "../../support/dhcp-scene.ts";
+import { nodeOf } from "../../support/dhcp/dhcp-scene.ts";
 import {
   clientMac,
   firmware,

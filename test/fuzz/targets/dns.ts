@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import dnsPacket from "dns-packet";
 import { respond } from "../../../server/network-services/dns/responder.ts";
 import type { Ipv4 } from "../../../server/base/lib/ipv4.ts";
-import { dnsQuery, dnsScene, withEdns } from "../../support/dns-scene.ts";
+import { dnsQuery, dnsScene, withEdns } from "../../support/network/dns-scene.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const { deps } = dnsScene();

@@ -12,7 +12,7 @@ import {
   tagBytes,
 } from "../../../agent/gossip/message.ts";
 import { idleLoad } from "../../simulate-cluster/cluster.ts";
-import { someEntry, wireEntries } from "../../support/gossip-entries.ts";
+import { someEntry, wireEntries } from "../../support/cluster/gossip-entries.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const key = { id: 1, secret: Buffer.alloc(32, 1) };

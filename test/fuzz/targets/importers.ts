@@ -4,7 +4,7 @@ import { readCluster } from "../../../server/state/inventory/file/read-cluster.t
 import { writeCluster } from "../../../server/state/inventory/file/write-cluster.ts";
 import { decodeText } from "../../../server/base/lib/decode-text.ts";
 import { AppError } from "../../../server/base/lib/errors.ts";
-import { generatedFile, importTexts } from "../../support/importing.ts";
+import { generatedFile, importTexts } from "../../support/inventory/importing.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const words: Record<Format, readonly string[]> = {

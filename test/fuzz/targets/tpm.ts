@@ -4,7 +4,7 @@ import { fingerprintPattern } from "../../../server/state/model/settings/tpm-fin
 import { decodeEvidence } from "../../../server/nodes/tpm/evidence.ts";
 import { makeCredential } from "../../../server/nodes/tpm/make-credential.ts";
 import { parseTicket } from "../../../server/nodes/tpm/ticket.ts";
-import { recordedEvidence } from "../../support/tpm-evidence.ts";
+import { recordedEvidence } from "../../support/hardware/tpm-evidence.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const digits = "5a".repeat(32);

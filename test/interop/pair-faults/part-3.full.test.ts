@@ -1,3 +1,3 @@
-import { testFaultSeries } from "../../support/pair-history.ts";
+import { testFaultSeries } from "../../support/standby/pair-history.ts";
 
 testFaultSeries(3);

@@ -1,5 +1,5 @@
-import type { RackHost } from "../netns.ts";
-import { until } from "../until.ts";
+import type { RackHost } from "../network/netns.ts";
+import { until } from "../general/until.ts";
 import type { Slot } from "./fault.ts";
 
 /** Makes the switch drop the frames that match an nftables expression. */

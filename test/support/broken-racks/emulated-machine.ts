@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { lastLines } from "../../../server/base/os/processes.ts";
 import { bootSteps } from "../../../server/state/model/phase.ts";
-import { type FirmwareMachine, startFirmwareMachine } from "../firmware-machine.ts";
+import { type FirmwareMachine, startFirmwareMachine } from "../netboot/firmware-machine.ts";
 import type { Machine, Slot } from "./fault.ts";
 
 type Hardware = Partial<Pick<FirmwareMachine, "boots" | "memoryMebibytes" | "disk" | "qemuArguments">>;

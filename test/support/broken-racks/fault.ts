@@ -1,4 +1,4 @@
-import type { RackHost } from "../netns.ts";
+import type { RackHost } from "../network/netns.ts";
 import type { Expectation } from "./judge.ts";
 import type { Scene } from "./scene.ts";
 import type { Quirks } from "./scripted-machine-driver.ts";

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import pLimit from "p-limit";
-import { imageStore } from "../boot-lab.ts";
+import { imageStore } from "../lab/boot-lab.ts";
 import { bootedRacks, longSelfTest } from "./booted-faults.ts";
 import {
   failuresOf,

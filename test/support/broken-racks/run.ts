@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import pLimit from "p-limit";
-import { scaled } from "../time-limit.ts";
+import { scaled } from "../general/time-limit.ts";
 import type { BrokenRack, Entry, Fault, HealthyNode, Machine, Slot } from "./fault.ts";
 import { type Diagnosis, isPatient, judge, withoutNumbers, wrongFacts } from "./judge.ts";
 import { type Product, Scene } from "./scene.ts";

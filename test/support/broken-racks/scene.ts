@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,8 +11,8 @@ import {
   writeSyntheticImage,
   writeSyntheticLoaders,
 } from "../../../server/testbed/simulate/synthetic-image.ts";
-import { createRack, type Rack, type RackHost } from "../netns.ts";
-import { scaled } from "../time-limit.ts";
+import { createRack, type Rack, type RackHost } from "../network/netns.ts";
+import { scaled } from "../general/time-limit.ts";
 
 export const headAddress = "10.77.0.1";
 
@@ -183,7 +183,7 @@ export class Scene {
 
   async #init(): Promise<string> {
     // An overlay waits for the head's first compilation, which can outlast a machine's patience. This fills the compiler's cache.
-    const compiler = join(this.product.checkout, "test/support/cached-compiler.ts");
+    const [compiler = ""] = globSync(join(this.product.checkout, "test/support/**/cached-compiler.ts"));
     const compile = "await (await import(process.argv[1])).cachedNativeProgram(process.argv[2])";
     await execa(process.execPath, ["-e", compile, compiler, join(this.directory, "native")]);
     const network = `--interface eth0 --address ${headAddress} --subnet 10.77.0.0/24 --pool 10.77.0.200-10.77.0.250`;

@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
 import { newcArchive } from "../../../server/base/lib/cpio.ts";
-import { debianImage } from "../image-programs.ts";
-import { jsonAfter } from "../nfs-guest.ts";
-import { imageModules, librariesOf } from "../storage-guest-initrd.ts";
-import { scaled } from "../time-limit.ts";
+import { debianImage } from "../images/image-programs.ts";
+import { jsonAfter } from "../nfs/nfs-guest.ts";
+import { imageModules, librariesOf } from "../storage/storage-guest-initrd.ts";
+import { scaled } from "../general/time-limit.ts";
 import type { Result } from "./run.ts";
 import type { Product } from "./scene.ts";
 

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { execa } from "execa";
 import { withMount } from "../../../server/testbed/lab/accounts.ts";
 import { type Outcome, provision } from "../../unit/cli/in-process.ts";
-import { command } from "../boot-lab.ts";
-import { scaled } from "../time-limit.ts";
+import { command } from "../lab/boot-lab.ts";
+import { scaled } from "../general/time-limit.ts";
 import type { Machine, Site } from "./site.ts";
 
 export const siteFile = "/etc/site.conf";

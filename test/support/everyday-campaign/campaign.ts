@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { seededRandom } from "../seed.ts";
-import { temporaryDirectory } from "../temporary.ts";
+import { seededRandom } from "../general/seed.ts";
+import { temporaryDirectory } from "../general/temporary.ts";
 import { Administrator, runsOwnSystem } from "./administrator.ts";
 import { backUp, headTasks } from "./head-tasks.ts";
 import { Judge } from "./judge.ts";

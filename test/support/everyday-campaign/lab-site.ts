@@ -6,10 +6,10 @@ import { isRunning, lastLines } from "../../../server/base/os/processes.ts";
 import { findMachine, turn } from "../../../server/testbed/lab/machines.ts";
 import { machinePaths } from "../../../server/testbed/lab/paths.ts";
 import { agentSocket } from "../../../server/workload/local-agent/launch.ts";
-import { type BootLab, bootLab, expectSuccess } from "../boot-lab.ts";
-import { stopHead } from "../lab-root.ts";
-import { privateStore } from "../private-store.ts";
-import { scaled } from "../time-limit.ts";
+import { type BootLab, bootLab, expectSuccess } from "../lab/boot-lab.ts";
+import { stopHead } from "../lab/lab-root.ts";
+import { privateStore } from "../images/private-store.ts";
+import { scaled } from "../general/time-limit.ts";
 import { forwarders } from "./outside.ts";
 import { dataDirectory, image, type Machine, type Site } from "./site.ts";
 

@@ -1,4 +1,4 @@
-import type { Random } from "../seed.ts";
+import type { Random } from "../general/seed.ts";
 import { type Administrator, type Inventory, runsOwnSystem } from "./administrator.ts";
 import type { Judge } from "./judge.ts";
 import { type Machine, type Site, waitOut } from "./site.ts";

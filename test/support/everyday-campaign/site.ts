@@ -3,7 +3,7 @@ import { readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-import { scaled } from "../time-limit.ts";
+import { scaled } from "../general/time-limit.ts";
 
 export const image = "debian-13";
 export const dataDirectory = "/srv/data";

@@ -27,7 +27,7 @@ import type { StorageReport } from "../../../common/contract.ts";
 import { useHeadTls } from "../../../common/head-tls.ts";
 import { readArchive } from "../../../server/testbed/simulate/overlay-archive.ts";
 import { bootEnvironment } from "../../../server/testbed/simulate/system.ts";
-import { idleMachine, runSimulatedAgent } from "../simulated-agent.ts";
+import { idleMachine, runSimulatedAgent } from "../nodes/simulated-agent.ts";
 
 const [headUrl, mac, root, ...diskNames] = process.argv.slice(2);
 const say = (line: string): void => console.log(line);

@@ -4,7 +4,7 @@ import { closeSync, mkdirSync, openSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { execa } from "execa";
-import { createPrivateCgroup } from "../private-cgroup.ts";
+import { createPrivateCgroup } from "../general/private-cgroup.ts";
 import type { Machine } from "./site.ts";
 
 /** `driver` is the bundle of stand-in-driver.ts. */

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { timeLimit } from "../time-limit.ts";
+import { timeLimit } from "../general/time-limit.ts";
 import { type Files, generateProject } from "./project.ts";
 import { type BuildResult, type CampaignRack, startCampaignRack, user } from "./rack.ts";
 import { describeTree, sortLines, writeTree } from "./tree.ts";

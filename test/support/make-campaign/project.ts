@@ -1,4 +1,4 @@
-import { type Random, seededRandom } from "../seed.ts";
+import { type Random, seededRandom } from "../general/seed.ts";
 import {
   crashStep,
   forms,

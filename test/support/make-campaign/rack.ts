@@ -2,8 +2,8 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-import { createClusterRack } from "../cluster-rack.ts";
-import { timeLimit } from "../time-limit.ts";
+import { createClusterRack } from "../cluster/cluster-rack.ts";
+import { timeLimit } from "../general/time-limit.ts";
 import { crashCommand } from "./recipes.ts";
 
 export const user = 64_074;

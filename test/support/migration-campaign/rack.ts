@@ -1,11 +1,11 @@
 import { existsSync, globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { JobRecord } from "../../../agent/jobs/job-record.ts";
-import { createClusterRack } from "../cluster-rack.ts";
-import { criuCommand } from "../criu-image.ts";
-import { createPrivateCgroup } from "../private-cgroup.ts";
-import { textOf } from "../run-queue.ts";
-import { until } from "../until.ts";
+import { createClusterRack } from "../cluster/cluster-rack.ts";
+import { criuCommand } from "../images/criu-image.ts";
+import { createPrivateCgroup } from "../general/private-cgroup.ts";
+import { textOf } from "../general/run-queue.ts";
+import { until } from "../general/until.ts";
 import { testCache } from "./programs.ts";
 import { homeOnlyDirectory } from "./workload.ts";
 

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../until.ts";
+import { until } from "../general/until.ts";
 import type { CampaignRack } from "./rack.ts";
 import type { Variant } from "./workload.ts";
 

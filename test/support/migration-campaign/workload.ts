@@ -1,4 +1,4 @@
-import type { Random } from "../seed.ts";
+import type { Random } from "../general/seed.ts";
 
 /** A Bash script that runs in a shared directory. Its output depends only on its input, which paces it. */
 export type Variant = {

@@ -1,4 +1,4 @@
-import type { Random } from "../seed.ts";
+import type { Random } from "../general/seed.ts";
 import { below, file, homeOnlyDirectory, python, type Workload } from "./workload.ts";
 
 const times = (count: number, item: (index: number) => string, separator = ""): string =>

@@ -1,5 +1,5 @@
-import { seededRandom } from "../seed.ts";
-import type { StorageGuest } from "../storage-guest.ts";
+import { seededRandom } from "../general/seed.ts";
+import type { StorageGuest } from "../storage/storage-guest.ts";
 import { dispensable, pullDisk, repair, type Scene, steps } from "./faults.ts";
 import { Judge } from "./judge.ts";
 import { RaidNode, type Shape } from "./raid-node.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Random } from "../seed.ts";
-import type { GuestDisk, StorageGuest } from "../storage-guest.ts";
+import type { Random } from "../general/seed.ts";
+import type { GuestDisk, StorageGuest } from "../storage/storage-guest.ts";
 import type { Judge } from "./judge.ts";
 import type { RaidNode, Shape } from "./raid-node.ts";
 import type { SyncedData } from "./synced-data.ts";

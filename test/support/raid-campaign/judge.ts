@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
-import type { GuestDisk } from "../storage-guest.ts";
+import type { GuestDisk } from "../storage/storage-guest.ts";
 import type { KernelArray, RaidNode, Shape } from "./raid-node.ts";
 import type { SyncedData } from "./synced-data.ts";
 

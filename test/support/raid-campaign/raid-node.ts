@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { StorageConfig } from "../../../common/contract.ts";
-import type { GuestCalls } from "../storage-guest-driver.ts";
-import type { GuestDisk, StorageGuest } from "../storage-guest.ts";
-import { scaled } from "../time-limit.ts";
+import type { GuestCalls } from "../storage/storage-guest-driver.ts";
+import type { GuestDisk, StorageGuest } from "../storage/storage-guest.ts";
+import { scaled } from "../general/time-limit.ts";
 
 export type Shape = { level: number; devices: number };
 export type KernelArray = ReturnType<GuestCalls["arrays"]>[number];

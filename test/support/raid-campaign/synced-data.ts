@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
-import type { Random } from "../seed.ts";
-import type { StorageGuest } from "../storage-guest.ts";
+import type { Random } from "../general/seed.ts";
+import type { StorageGuest } from "../storage/storage-guest.ts";
 
 const path = "/data/blocks";
 const unwritten = "0".repeat(16);

@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { agentCpusFile } from "../../../common/agent-cpus.ts";
 import { readText } from "../../../agent/lib/files.ts";
-import { allCpus, cpusOf, firstCpu, needsTwoCpus, printCpus } from "../../support/cpu-affinity.ts";
-import { writeTree } from "../../support/node-root.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { until } from "../../support/until.ts";
+import { allCpus, cpusOf, firstCpu, needsTwoCpus, printCpus } from "../../support/jobs/cpu-affinity.ts";
+import { writeTree } from "../../support/nodes/node-root.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { until } from "../../support/general/until.ts";
 import { FakeHead } from "./fake-head.ts";
 
 const program = join(import.meta.dirname, "../../../agent/main.ts");

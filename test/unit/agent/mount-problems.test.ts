@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { missingMounts } from "../../../agent/probes/mounts.ts";
 import { nfsHealth } from "../../../agent/problems/nfs-health.ts";
-import { until } from "../../support/until.ts";
+import { until } from "../../support/general/until.ts";
 
 const fstab = `10.0.1.1:/srv/shared /shared nfs4 bg 0 0
 10.0.1.1:/home /home nfs nofail,x-provision.required 0 0

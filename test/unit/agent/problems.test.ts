@@ -19,7 +19,7 @@ import { FailedUnits, missingUnits } from "../../../agent/problems/units.ts";
 import { type Run, runProgram } from "../../../agent/lib/run-program.ts";
 import { problemText } from "../../../common/contract.ts";
 import { problemsSchema } from "../../../server/state/model/node-reports.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 
 function systemdRoot(t: TestContext): string {
   const root = temporaryDirectory(t);

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { readWatchdogs } from "../../../agent/probes/watchdogs.ts";
 import { watchdogProblems } from "../../../agent/problems/watchdog.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 
 /** Returns a machine whose watchdog daemon, once started, writes these lines for its devices. */
 function machine(t: TestContext, commandLine: string, devices = "") {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../support/fast-check.ts";
+import { fc } from "../../support/general/fast-check.ts";
 import { median, ratioOf, rowsOf, type Sample, spreadOf } from "../../bench/report.ts";
 import { Measurements } from "../../bench/measuring.ts";
 import { figure, renderReport } from "../../bench/table.ts";

@@ -7,7 +7,7 @@ import { readNewcArchive } from "../../../server/base/lib/cpio.ts";
 import { cachedImageArchive } from "../../bench/image-archive.ts";
 import { op } from "../../bench/nfs-compounds.ts";
 import { traceOf, withReads } from "../../bench/nfs-trace.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 
 const words = (...values: number[]): Buffer => Buffer.from(Uint32Array.from(values).buffer).swap32();
 const opaque = (text: string): Buffer =>

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { offlineHead, type OfflineHead } from "../../support/offline-head.ts";
+import { offlineHead, type OfflineHead } from "../../support/head/offline-head.ts";
 
 async function notes({ json }: OfflineHead): Promise<(string | undefined)[]> {
   return (await json<{ nodes: { note?: string }[] }>("list-nodes")).nodes.map(({ note }) => note);

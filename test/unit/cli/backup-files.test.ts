@@ -24,9 +24,9 @@ import { limits } from "../../../server/base/lib/limits.ts";
 import type { BackupResponse } from "../../../server/state/model/responses/head.ts";
 import { collectHeadFiles, contains } from "../../../server/state/store/backups/collect.ts";
 import { sitePlaces } from "../../../server/state/store/head-files.ts";
-import { editDatabase, offlineHead } from "../../support/offline-head.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { until } from "../../support/until.ts";
+import { editDatabase, offlineHead } from "../../support/head/offline-head.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { until } from "../../support/general/until.ts";
 
 function put(file: string, content: string, mode = 0o644): string {
   mkdirSync(dirname(file), { recursive: true });

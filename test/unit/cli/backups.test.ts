@@ -16,7 +16,7 @@ import { test, type TestContext } from "node:test";
 import type { RestoreResult } from "../../../server/cli/commands/backups/restore-head.ts";
 import { copyTo } from "../../../server/state/store/backups/copy.ts";
 import type { Backup } from "../../../server/state/store/backups/inspect.ts";
-import { editDatabase, type OfflineHead, offlineHead } from "../../support/offline-head.ts";
+import { editDatabase, type OfflineHead, offlineHead } from "../../support/head/offline-head.ts";
 import { fakeHead } from "./fake-head.ts";
 import { provisionOrThrow } from "./in-process.ts";
 

@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { readCluster } from "../../../server/state/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../server/state/inventory/file/write-cluster.ts";
 import { contentBytes, contentOf } from "../../../server/state/model/settings/file-content.ts";
-import { fc } from "../../support/fast-check.ts";
-import { type OfflineHead, offlineHead } from "../../support/offline-head.ts";
+import { fc } from "../../support/general/fast-check.ts";
+import { type OfflineHead, offlineHead } from "../../support/head/offline-head.ts";
 
 const allBytes = Buffer.from(Array.from({ length: 1024 }, (_, index) => index % 256));
 

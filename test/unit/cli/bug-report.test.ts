@@ -6,10 +6,10 @@ import { test, type TestContext } from "node:test";
 import { strFromU8, unzipSync } from "fflate";
 import { visitStoredValues } from "../../../server/admin/bug-report/stored-values.ts";
 import { orUndefined } from "../../../server/base/lib/errors.ts";
-import { editDatabase, offlineHead } from "../../support/offline-head.ts";
-import { RedfishMock } from "../../support/redfish-mock.ts";
-import { serveHead } from "../../support/served-head.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { editDatabase, offlineHead } from "../../support/head/offline-head.ts";
+import { RedfishMock } from "../../support/hardware/redfish-mock.ts";
+import { serveHead } from "../../support/head/served-head.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 import { provision } from "./in-process.ts";
 
 /** Runs the command with a journalctl that prints `journal`. Returns the files by their names below the archive's directory. */

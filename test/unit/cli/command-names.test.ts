@@ -8,7 +8,7 @@ import { manPages } from "../../../packaging/man-pages.ts";
 import { renamedCommands } from "../../../server/cli/command-table.ts";
 import { bySubject, leavesOf } from "../../../server/cli/help-overview.ts";
 import { fullName } from "../../../server/cli/root-command.ts";
-import { offlineHead } from "../../support/offline-head.ts";
+import { offlineHead } from "../../support/head/offline-head.ts";
 import { provision, provisionOrThrow } from "./in-process.ts";
 
 const storedObjects = /^[a-z]+-(?:(?:node|group|service|image|token|session|backup|lease)s?|discovered)$/;

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { AppError } from "../../../server/base/lib/errors.ts";
-import { offlineHead } from "../../support/offline-head.ts";
+import { offlineHead } from "../../support/head/offline-head.ts";
 import { provision } from "./in-process.ts";
 
 const cluster = `version: 1

@@ -7,8 +7,8 @@ import { parse } from "yaml";
 import { editorSchema, schemaNames } from "../../../server/cli/commands/site/editor-schemas.ts";
 import { parseConfig } from "../../../server/state/config/load.ts";
 import { readCluster } from "../../../server/state/inventory/file/read-cluster.ts";
-import { fc } from "../../support/fast-check.ts";
-import { anySettings } from "../../support/settings.ts";
+import { fc } from "../../support/general/fast-check.ts";
+import { anySettings } from "../../support/inventory/settings.ts";
 import { root } from "../docs/markdown.ts";
 import { provision } from "./in-process.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { traitsOf } from "../../../server/nodes/overlay/files/listed-node.ts";
 import { inherited } from "../../../server/state/model/inherited.ts";
-import { type OfflineHead, offlineHead } from "../../support/offline-head.ts";
+import { type OfflineHead, offlineHead } from "../../support/head/offline-head.ts";
 
 async function origins(head: OfflineHead, node: string): Promise<string> {
   return (await head.run("show-node", node, "--origins")).stdout;

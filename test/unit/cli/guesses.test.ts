@@ -12,7 +12,7 @@ import { respell } from "../../../server/cli/guesses/spellings.ts";
 import { leavesOf } from "../../../server/cli/help-overview.ts";
 import { helpTopics } from "../../../server/cli/help-topics.ts";
 import { parsePath } from "../../../server/state/model/settings/path.ts";
-import { offlineHead } from "../../support/offline-head.ts";
+import { offlineHead } from "../../support/head/offline-head.ts";
 import { provision } from "./in-process.ts";
 
 const program = commandTree();

@@ -5,9 +5,9 @@ import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } 
 import { join } from "node:path";
 import { test } from "node:test";
 import { loadConfig } from "../../../server/state/config/load.ts";
-import { addVersion } from "../../support/image-versions.ts";
-import { offlineHead } from "../../support/offline-head.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { addVersion } from "../../support/images/image-versions.ts";
+import { offlineHead } from "../../support/head/offline-head.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 import { provision } from "./in-process.ts";
 
 const builtOn = (reference: string) => ({

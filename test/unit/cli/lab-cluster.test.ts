@@ -10,7 +10,7 @@ import { newMachine } from "../../../server/testbed/lab/machines.ts";
 import { parseIpv4, parseSubnet } from "../../../server/base/lib/ipv4.ts";
 import { AppError } from "../../../server/base/lib/errors.ts";
 import type { ClusterNode } from "../../../server/state/model/node.ts";
-import { validateInventory } from "../../support/inventory.ts";
+import { validateInventory } from "../../support/inventory/inventory.ts";
 
 const cabinet = readFileSync(join(import.meta.dirname, "../../../vagrant/cabinet.yaml"), "utf8");
 const plan = (text: string, more: Partial<Parameters<typeof planClusterLab>[2]> = {}) =>

@@ -4,7 +4,7 @@ import { createLabReport, describeLab } from "../../../server/cli/commands/lab/l
 import { createTerminal, type Terminal } from "../../../server/cli/output/terminal.ts";
 import { portName } from "../../../server/testbed/lab/hardware.ts";
 import { buildHardware } from "../../../server/testbed/lab/wanted-hardware.ts";
-import { cabinetHardware } from "../../support/lab-hardware.ts";
+import { cabinetHardware } from "../../support/lab/lab-hardware.ts";
 import type { LabNode, LabStatus } from "../../../server/testbed/lab/status.ts";
 import { createProgram } from "../../../server/cli/program.ts";
 import { provision, provisionOrThrow } from "./in-process.ts";

@@ -6,7 +6,7 @@ import { historyWithoutFileContents } from "../../../server/admin/use-cases/reda
 import type { ChangeResult } from "../../../server/state/model/responses/changes.ts";
 import type { GroupResponse, NodeResponse } from "../../../server/state/model/responses/nodes.ts";
 import { effectiveSettings } from "../../../server/state/model/settings/effective.ts";
-import { offlineHead } from "../../support/offline-head.ts";
+import { offlineHead } from "../../support/head/offline-head.ts";
 
 /** Returns a head with n1 and n2 in the group compute, whose commands are given as lines. */
 async function rack(t: TestContext) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Mac } from "../../../server/base/lib/mac.ts";
-import { serveHead } from "../../support/served-head.ts";
+import { serveHead } from "../../support/head/served-head.ts";
 
 test("commands print lists that are longer than one page, and accept a range that is too long for a URL", async (t) => {
   const { core, run, refuse } = await serveHead(t);

@@ -16,8 +16,8 @@ import {
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { writeImageVersions } from "../../support/image-versions.ts";
-import { offlineHead } from "../../support/offline-head.ts";
+import { writeImageVersions } from "../../support/images/image-versions.ts";
+import { offlineHead } from "../../support/head/offline-head.ts";
 
 const table = (name: string): string => `name,mac\n${name},02:00:00:00:00:01\n`;
 const read = (file: string | number): string => readFileSync(file, "utf8");

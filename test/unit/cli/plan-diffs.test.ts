@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { offlineHead } from "../../support/offline-head.ts";
-import { writeSiteFiles } from "../../support/site-checkout.ts";
+import { offlineHead } from "../../support/head/offline-head.ts";
+import { writeSiteFiles } from "../../support/inventory/site-checkout.ts";
 
 /** Returns a head, and a function that applies a site whose file and template have `word` in one of 150 lines. */
 function siteHead(t: TestContext) {

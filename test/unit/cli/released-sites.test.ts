@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { test } from "node:test";
-import { releasedSites, siteScene, umasks } from "../../support/released-sites.ts";
+import { releasedSites, siteScene, umasks } from "../../support/releases/released-sites.ts";
 import { provision } from "./in-process.ts";
 
 const source = resolve(import.meta.dirname, "../../..");

@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TokenResponse } from "../../../server/state/model/responses/tokens.ts";
-import { serveHead } from "../../support/served-head.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { serveHead } from "../../support/head/served-head.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 import { serveOverTcp } from "../admin/api/network-fixture.ts";
 import { provisionOrThrow } from "./in-process.ts";
 

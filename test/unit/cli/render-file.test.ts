@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { runCommandLine } from "../../../server/cli/command-line.ts";
-import { serveHead } from "../../support/served-head.ts";
+import { serveHead } from "../../support/head/served-head.ts";
 
 test("render --file prints the exact bytes of one file, and nothing of a secret", async (t) => {
   const { config, run, refuse, write } = await serveHead(t);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { monotonicClock } from "../../../server/base/lib/clock.ts";
 import { RotationUseCases, stepLimits } from "../../../server/nodes/rotations/rotations.ts";
-import { offlineHead } from "../../support/offline-head.ts";
+import { offlineHead } from "../../support/head/offline-head.ts";
 
 const author = { user: "ada", command: "test" };
 const everySecret = ["host-key", "gossip-key", "munge-key", "authority"];

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { parseSetting } from "../../../server/state/inventory/request-text.ts";
 import { bmcOf } from "../../../server/state/model/settings/bmc.ts";
 import { effectiveSettings } from "../../../server/state/model/settings/effective.ts";
-import { type OfflineHead, offlineHead } from "../../support/offline-head.ts";
+import { type OfflineHead, offlineHead } from "../../support/head/offline-head.ts";
 
 const flags = (...settings: string[]): string[] => settings.flatMap((setting) => ["--setting", setting]);
 const valueOf = (text: string): unknown => parseSetting(text, (_, message) => assert.fail(message))[0].value;

@@ -12,10 +12,10 @@ import { limits } from "../../../server/base/lib/limits.ts";
 import { derivationDigest } from "../../../server/nodes/image/edit/derive.ts";
 import { readDerivedDefinition } from "../../../server/nodes/image/edit/derived-definition.ts";
 import { createImageCatalog } from "../../../server/nodes/image/versions.ts";
-import { writeImageVersions } from "../../support/image-versions.ts";
-import { withoutContents } from "../../support/older-schema.ts";
-import { editDatabase, offlineHead } from "../../support/offline-head.ts";
-import { siteVersion, writeSiteFiles } from "../../support/site-checkout.ts";
+import { writeImageVersions } from "../../support/images/image-versions.ts";
+import { withoutContents } from "../../support/releases/older-schema.ts";
+import { editDatabase, offlineHead } from "../../support/head/offline-head.ts";
+import { siteVersion, writeSiteFiles } from "../../support/inventory/site-checkout.ts";
 import { provision } from "./in-process.ts";
 
 function scene(t: TestContext) {

@@ -3,8 +3,8 @@ import { cpSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { test, type TestContext } from "node:test";
 import { execa } from "execa";
-import { writeSiteFiles } from "../../support/site-checkout.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { writeSiteFiles } from "../../support/inventory/site-checkout.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 import { root } from "../docs/markdown.ts";
 import { provision } from "./in-process.ts";
 

@@ -7,8 +7,8 @@ import { readSite } from "../../../server/cli/site-directory.ts";
 import { AppError, formatError } from "../../../server/base/lib/errors.ts";
 import { checkFaults, readCluster } from "../../../server/state/inventory/file/read-cluster.ts";
 import { readSettings } from "../../../server/state/model/settings/settings.ts";
-import { offlineHead } from "../../support/offline-head.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { offlineHead } from "../../support/head/offline-head.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 
 function siteOf(t: TestContext) {
   const site = join(temporaryDirectory(t), "site");

@@ -4,9 +4,9 @@ import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { readSite } from "../../../server/cli/site-directory.ts";
 import { readCluster } from "../../../server/state/inventory/file/read-cluster.ts";
-import { offlineHead } from "../../support/offline-head.ts";
-import { writeSiteFiles } from "../../support/site-checkout.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { offlineHead } from "../../support/head/offline-head.ts";
+import { writeSiteFiles } from "../../support/inventory/site-checkout.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 
 const password = "Plum-4471";
 const withFiles = (files = "") => `nodes: {n1: {settings: {files: {/etc: {from: etc}, ${files}}}}}`;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { hostArchitecture } from "../../../server/state/model/image-architecture.ts";
-import { osRelease, storeImage } from "../../support/image-trees.ts";
+import { osRelease, storeImage } from "../../support/images/image-trees.ts";
 import { headDirectory } from "./fake-head.ts";
 import { provision } from "./in-process.ts";
 

@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { execa } from "execa";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 
 /** Returns a checkout with only the scripts, and with a `node` that prints its arguments in `nodeDirectory`. */
 function checkoutWithNodeIn(t: TestContext, nodeDirectory: string): string {

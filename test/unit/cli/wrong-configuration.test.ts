@@ -5,7 +5,7 @@ import { test, type TestContext } from "node:test";
 import { loadConfig } from "../../../server/state/config/load.ts";
 import { openCore } from "../../../server/wiring/core.ts";
 import { silentLog } from "../../../server/base/lib/log.ts";
-import { type OfflineHead, offlineHead } from "../../support/offline-head.ts";
+import { type OfflineHead, offlineHead } from "../../support/head/offline-head.ts";
 
 /** Returns a head with the nodes n1 to n4, whose configuration has been edited since they were added. */
 async function reconfigured(

@@ -12,7 +12,7 @@ import { Worker } from "node:worker_threads";
 import { useHeadTls } from "../../../common/head-tls.ts";
 import { httpsTransport } from "../../../server/nodes/power/redfish/transport.ts";
 import { certifyServer, makeAuthority } from "../../../server/nodes/trust/authority.ts";
-import { scaled } from "../../support/time-limit.ts";
+import { scaled } from "../../support/general/time-limit.ts";
 
 // The server needs its own thread, so that it keeps running while the client is busy.
 const serverSource = `

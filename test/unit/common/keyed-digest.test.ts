@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { test } from "node:test";
-import { fc } from "../../support/fast-check.ts";
+import { fc } from "../../support/general/fast-check.ts";
 import { KeyedDigest } from "../../../common/keyed-digest.ts";
 
 test("the digest matches test case 2 of RFC 4231", () => {

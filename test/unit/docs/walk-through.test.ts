@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentedCommands, firstWalkThrough, mpiWalkThrough } from "../../support/documented-commands.ts";
+import {
+  documentedCommands,
+  firstWalkThrough,
+  mpiWalkThrough,
+} from "../../support/installation/documented-commands.ts";
 import { pages } from "./markdown.ts";
 
 const first = documentedCommands(firstWalkThrough);

@@ -1,11 +1,11 @@
 // This file needs its own process, because the fuzzer gets no coverage of code from the compile cache.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../support/fast-check.ts";
+import { fc } from "../../support/general/fast-check.ts";
 import { fuzz, type FuzzTarget, inputName } from "../../fuzz/fuzzer.ts";
 import { mutate } from "../../fuzz/mutate.ts";
 import { guarded } from "./guarded.ts";
-import { seededRandom } from "../../support/seed.ts";
+import { seededRandom } from "../../support/general/seed.ts";
 
 const target = (run: FuzzTarget["run"]): FuzzTarget => ({
   name: "planted",

@@ -6,7 +6,7 @@ import { batchUnitTests, ownProcessMarker } from "../../runner/batches.ts";
 import { execute } from "../../runner/execute.ts";
 import { openRecord } from "../../runner/record.ts";
 import { summaryText } from "../../runner/report.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 
 const job = (name: string) => ({ name, step: "step", cores: 1, needs: [] });
 const passing = 'test("passes", () => {});';
@@ -78,7 +78,7 @@ test("a file or a batch that fails and leaves a timer running ends after its las
 });
 
 test("a file gets neither the mocks nor the random state of an earlier one", async (t) => {
-  const prints = `import { seededBytes } from "${import.meta.resolve("../../support/seed.ts")}";
+  const prints = `import { seededBytes } from "${import.meta.resolve("../../support/general/seed.ts")}";
     console.log("state", Math.abs(-1), Date.now() > 0, seededBytes(4).toString("hex")); ${passing}`;
   const mocks = 'mock.method(Math, "abs", () => 7); mock.timers.enable({ apis: ["Date"] });';
   const { output } = await runTogether(t, prints + mocks, prints);

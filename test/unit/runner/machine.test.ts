@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { compareMachine, describeMachine } from "../../runner/machine.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 
 const mounts = "/dev/vda / ext4 rw 0 0\n";
 const neighbors = "proc/sys/net/ipv4/neigh/default/gc_thresh3";

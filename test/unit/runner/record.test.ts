@@ -7,8 +7,8 @@ import { ownProcessMarker } from "../../runner/batches.ts";
 import { inputDigest, readSources } from "../../runner/inputs.ts";
 import { openRecord } from "../../runner/record.ts";
 import { summaryText } from "../../runner/report.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { until } from "../../support/until.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { until } from "../../support/general/until.ts";
 
 /** Creates a repository with the runner's static checks, which pass, and three test files that log each of their runs. */
 async function repository(directory: string): Promise<void> {

@@ -9,8 +9,8 @@ import { type Job, planRun } from "../../runner/plan.ts";
 import { summaryText } from "../../runner/report.ts";
 import { type Outcome, runJobs } from "../../runner/schedule.ts";
 import { givesSecondTries, withSecondTries } from "../../runner/second-try.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
-import { scaled } from "../../support/time-limit.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { scaled } from "../../support/general/time-limit.ts";
 
 const files = [
   "test/unit/netboot/dhcp/codec.test.ts",

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { eventually } from "../../support/boot-lab.ts";
-import { timeLimit } from "../../support/time-limit.ts";
-import { until } from "../../support/until.ts";
+import { eventually } from "../../support/lab/boot-lab.ts";
+import { timeLimit } from "../../support/general/time-limit.ts";
+import { until } from "../../support/general/until.ts";
 
 test("the factor multiplies the limits of tests and of waits", async (t) => {
   t.mock.property(process, "env", { PROVISION_TEST_TIME_FACTOR: "2.5" });
@@ -29,5 +29,5 @@ test("no test has a limit of ten seconds or more that ignores the factor", () =>
   const found = globSync("{boot,compat,interop,support,unit}/**/*.ts", { cwd }).flatMap((file) =>
     (readFileSync(join(cwd, file), "utf8").match(fixedLimit) ?? []).map((text) => `${file}: ${text}`),
   );
-  assert.deepEqual(found, [], `use test/support/time-limit.ts in:\n${found.join("\n")}`);
+  assert.deepEqual(found, [], `use test/support/general/time-limit.ts in:\n${found.join("\n")}`);
 });

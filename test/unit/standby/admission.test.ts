@@ -7,7 +7,7 @@ import type { Roster } from "../../../server/standby/membership.ts";
 import { found, foundingRoster } from "../../../server/standby/transitions.ts";
 import type { Ipv4 } from "../../../server/base/lib/ipv4.ts";
 import { provisionVersion } from "../../../server/paths.ts";
-import { serveHead } from "../../support/served-head.ts";
+import { serveHead } from "../../support/head/served-head.ts";
 
 /** Returns a function that asks a first member to admit a witness. */
 async function invitingHead(t: TestContext) {

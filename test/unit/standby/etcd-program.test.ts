@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { etcdProgram } from "../../../server/standby/etcd-program.ts";
 import { writeMembership } from "../../../server/standby/membership.ts";
 import { foundingRoster } from "../../../server/standby/transitions.ts";
-import { pairMachines } from "../../support/etcd-members.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { pairMachines } from "../../support/standby/etcd-members.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 
 test("etcd is not restarted without its data, although it had none at its first start", (t) => {
   const directory = temporaryDirectory(t);

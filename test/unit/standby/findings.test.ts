@@ -4,7 +4,7 @@ import { describePair } from "../../../server/standby/findings.ts";
 import type { Observation } from "../../../server/standby/machine.ts";
 import type { HeadReport, MemberStatus } from "../../../server/state/model/member.ts";
 import type { HeadsResponse } from "../../../server/state/model/responses/heads.ts";
-import { pairMachines } from "../../support/etcd-members.ts";
+import { pairMachines } from "../../support/standby/etcd-members.ts";
 import { serveDashboard } from "../admin/dashboard/dashboard-fixture.ts";
 
 /** Describes a healthy pair as head1 sees it, apart from the given changes. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { silentLog } from "../../../server/base/lib/log.ts";
 import { KeptCopies } from "../../../server/standby/mirror/kept-copies.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
 
 const retention = { days: 30, bytes: 500_000 };
 

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { silentLog } from "../../../server/base/lib/log.ts";
 import { LocalFiles } from "../../../server/standby/mirror/local-files.ts";
 import { loadConfig } from "../../../server/state/config/load.ts";
-import { offlineHead } from "../../support/offline-head.ts";
+import { offlineHead } from "../../support/head/offline-head.ts";
 
 test("the heads do not copy their programs if the socket is beside the configuration", async (t) => {
   const head = offlineHead(t);

@@ -4,7 +4,7 @@ import { silentLog } from "../../../server/base/lib/log.ts";
 import { type EtcdClient, EtcdError } from "../../../server/standby/etcd-client.ts";
 import { Growth, maintainEtcd } from "../../../server/standby/maintenance.ts";
 import { foundingRoster } from "../../../server/standby/transitions.ts";
-import { pairMachines } from "../../support/etcd-members.ts";
+import { pairMachines } from "../../support/standby/etcd-members.ts";
 
 const self = { ...pairMachines[2], id: "witness" };
 const membership = { cluster: "test", self, roster: foundingRoster(self, 0, 3000) };

@@ -12,8 +12,8 @@ import {
 } from "node:fs";
 import { test } from "node:test";
 import { moveTag } from "../../../server/nodes/image/tags.ts";
-import { writeImageVersions } from "../../support/image-versions.ts";
-import { mirrorScene } from "../../support/mirror-scene.ts";
+import { writeImageVersions } from "../../support/images/image-versions.ts";
+import { mirrorScene } from "../../support/standby/mirror-scene.ts";
 
 const [older, newer] = ["20260101-00000001", "20260102-00000002"];
 

@@ -4,7 +4,7 @@ import { silentLog } from "../../../server/base/lib/log.ts";
 import { generateDataKey } from "../../../server/standby/cipher.ts";
 import { peerUrl, type RosterMember } from "../../../server/standby/membership.ts";
 import { decideSeats, type EtcdMember, Seats } from "../../../server/standby/seats.ts";
-import { pairMachines } from "../../support/etcd-members.ts";
+import { pairMachines } from "../../support/standby/etcd-members.ts";
 
 type Seat = "voter" | "learner" | "none";
 

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { listenerProblems, rootProblems, storageProblems } from "../../../server/wiring/takeover-problems.ts";
 import { portableMarker } from "../../../server/netboot/nfs/portable-roots.ts";
-import { writeImageVersions } from "../../support/image-versions.ts";
-import { serveHead } from "../../support/served-head.ts";
+import { writeImageVersions } from "../../support/images/image-versions.ts";
+import { serveHead } from "../../support/head/served-head.ts";
 
 const [former, verified] = ["20260101-00000001", "20260102-00000002"];
 

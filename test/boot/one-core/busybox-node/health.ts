@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BootLab, eventually, expectSuccess } from "../../../support/boot-lab.ts";
-import { labJobs } from "../../../support/lab-jobs.ts";
-import { timeLimit } from "../../../support/time-limit.ts";
+import { type BootLab, eventually, expectSuccess } from "../../../support/lab/boot-lab.ts";
+import { labJobs } from "../../../support/lab/lab-jobs.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
 
 /** Registers the test of a change of hardware. n001 must be up with more than 512 MB. */
 export function testLostMemory(rack: BootLab): void {

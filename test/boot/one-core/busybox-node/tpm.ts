@@ -6,10 +6,10 @@ import { execa } from "execa";
 import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
 import { decodeEvidence } from "../../../../server/nodes/tpm/evidence.ts";
 import { makeCredential } from "../../../../server/nodes/tpm/make-credential.ts";
-import { type BootLab, eventually, expectSuccess, imageStore } from "../../../support/boot-lab.ts";
-import { assertKexecBoot, waitUntilJoined } from "../../../support/kexec-boot.ts";
-import { timeLimit } from "../../../support/time-limit.ts";
-import { recordedEvidence } from "../../../support/tpm-evidence.ts";
+import { type BootLab, eventually, expectSuccess, imageStore } from "../../../support/lab/boot-lab.ts";
+import { assertKexecBoot, waitUntilJoined } from "../../../support/lab/kexec-boot.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
+import { recordedEvidence } from "../../../support/hardware/tpm-evidence.ts";
 
 /** Registers the tests of TPM identity. n001 must be up for the first time, with busybox and a TPM. */
 export function testTpm(rack: BootLab): void {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BootLab, expectSuccess } from "../../../support/boot-lab.ts";
-import { assertKexecBoot, currentBoot, waitUntilJoined } from "../../../support/kexec-boot.ts";
-import { timeLimit } from "../../../support/time-limit.ts";
+import { type BootLab, expectSuccess } from "../../../support/lab/boot-lab.ts";
+import { assertKexecBoot, currentBoot, waitUntilJoined } from "../../../support/lab/kexec-boot.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
 
 /** Registers the tests of kexec. n001 must be up with systemd, and have its root on a bond. */
 export function testFastReboots(rack: BootLab): void {

@@ -3,9 +3,9 @@ import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { type BootLab, checkout, eventually, expectSuccess } from "../../../support/boot-lab.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { timeLimit } from "../../../support/time-limit.ts";
+import { type BootLab, checkout, eventually, expectSuccess } from "../../../support/lab/boot-lab.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
 
 /** The image must have these packages. */
 export const packages = ["podman", "uidmap", "passt", "man-db"];

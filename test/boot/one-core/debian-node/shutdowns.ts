@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { type BootLab, expectSuccess } from "../../../support/boot-lab.ts";
-import { scaled, timeLimit } from "../../../support/time-limit.ts";
+import { type BootLab, expectSuccess } from "../../../support/lab/boot-lab.ts";
+import { scaled, timeLimit } from "../../../support/general/time-limit.ts";
 
 /** Registers the tests of shutdowns that hang. n001 must be up with systemd. */
 export function testShutdowns(rack: BootLab): void {

@@ -8,7 +8,7 @@ import { TokenUseCases } from "../../../../server/admin/use-cases/tokens.ts";
 import { serveApi } from "./api-fixture.ts";
 import { serveOverTcp } from "./network-fixture.ts";
 import { unversionedRoutes } from "../../../../server/admin/api/unversioned/routes.ts";
-import { settableClock } from "../../../support/settable-clock.ts";
+import { settableClock } from "../../../support/general/settable-clock.ts";
 
 const table = Object.entries<Route>({ ...routes, ...unversionedRoutes });
 const unlimited = { perToken: 100_000, unauthenticated: 100_000 };

@@ -6,8 +6,8 @@ import { createApi } from "../../../../server/admin/api/server.ts";
 import { HeadClient } from "../../../../server/cli/client.ts";
 import { type Core, openCore } from "../../../../server/wiring/core.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
-import { configIn } from "../../../support/head-config.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { configIn } from "../../../support/head/head-config.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { unversionedRoutes } from "../../../../server/admin/api/unversioned/routes.ts";
 
 export type ApiFixture = {

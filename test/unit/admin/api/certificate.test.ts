@@ -10,10 +10,10 @@ import { apiChecks, tokenChecks } from "../../../../server/admin/doctor/api-chec
 import { TokenUseCases } from "../../../../server/admin/use-cases/tokens.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { storedFlag } from "../../../../server/state/store/stored-flag.ts";
-import { writeDatedCertificate } from "../../../support/certificates.ts";
-import { serveHead } from "../../../support/served-head.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { until } from "../../../support/until.ts";
+import { writeDatedCertificate } from "../../../support/general/certificates.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { until } from "../../../support/general/until.ts";
 
 const dayMs = 86_400_000;
 

@@ -6,7 +6,7 @@ import { build } from "esbuild";
 import { generate } from "openapi-typescript-codegen";
 import { openApiDocument } from "../../../../server/admin/api/openapi.ts";
 import { routes } from "../../../../server/admin/api/routes.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { serveApi } from "./api-fixture.ts";
 import { serveOverTcp } from "./network-fixture.ts";
 

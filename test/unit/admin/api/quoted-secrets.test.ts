@@ -10,7 +10,7 @@ import { lazyList } from "../../../../server/base/lib/lazy-list.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import type { ClusterNode } from "../../../../server/state/model/node.ts";
 import { pages } from "../../../../server/admin/dashboard/pages/page-table.ts";
-import { until } from "../../../support/until.ts";
+import { until } from "../../../support/general/until.ts";
 import { updateScene } from "../../agent/updates/scene.ts";
 import { serveOverTcp } from "./network-fixture.ts";
 

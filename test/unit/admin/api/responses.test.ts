@@ -10,7 +10,7 @@ import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
 import type { BootEvent } from "../../../../server/state/model/boot-event.ts";
 import { parseRelayPort, type Uuid } from "../../../../server/state/model/machine-identity.ts";
-import { writeImageVersions } from "../../../support/image-versions.ts";
+import { writeImageVersions } from "../../../support/images/image-versions.ts";
 import { programBytes } from "../../nodes/boot-once/scene.ts";
 import { claimDigest } from "../../../../common/claim-digest.ts";
 import { serveApi } from "./api-fixture.ts";

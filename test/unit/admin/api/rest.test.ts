@@ -13,8 +13,8 @@ import type { AppError } from "../../../../server/base/lib/errors.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
 import type { EventResponse } from "../../../../server/state/model/responses/events.ts";
-import { configIn } from "../../../support/head-config.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { configIn } from "../../../support/head/head-config.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { serveApi } from "./api-fixture.ts";
 import { serveOverTcp } from "./network-fixture.ts";
 

@@ -6,7 +6,7 @@ import { LoginUseCases } from "../../../../server/admin/use-cases/logins.ts";
 import { actions } from "../../../../server/admin/dashboard/actions/action-table.ts";
 import { steps } from "../../../../server/admin/dashboard/actions/dialog.ts";
 import { pages } from "../../../../server/admin/dashboard/pages/page-table.ts";
-import { offlineHead } from "../../../support/offline-head.ts";
+import { offlineHead } from "../../../support/head/offline-head.ts";
 import { newCode, serveDashboard } from "./dashboard-fixture.ts";
 
 const paths = pages.map(({ path }) => path.replace(":name", "n1"));

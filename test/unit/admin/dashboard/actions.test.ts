@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { moveTag } from "../../../../server/nodes/image/tags.ts";
 import { writeSyntheticImage } from "../../../../server/testbed/simulate/synthetic-image.ts";
-import { writeImageVersions } from "../../../support/image-versions.ts";
+import { writeImageVersions } from "../../../support/images/image-versions.ts";
 import { type Answer, type Fields, hiddenFields, serveDashboard, type Visitor } from "./dashboard-fixture.ts";
 
 /** Opens the form of an action, changes some fields, and returns the plan. */

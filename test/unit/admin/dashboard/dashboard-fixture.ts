@@ -6,7 +6,7 @@ import type { Role } from "../../../../server/state/model/access.ts";
 import { createDashboard } from "../../../../server/admin/dashboard/dashboard.ts";
 import { LivePages, liveLimits } from "../../../../server/admin/dashboard/live-pages.ts";
 import { Sessions } from "../../../../server/admin/use-cases/sessions.ts";
-import { serveHead, type ServedHead } from "../../../support/served-head.ts";
+import { serveHead, type ServedHead } from "../../../support/head/served-head.ts";
 import { serveOverTcp } from "../api/network-fixture.ts";
 
 export type Fields = Record<string, string>;

@@ -6,7 +6,7 @@ import { test, type TestContext } from "node:test";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { type LiveLimits, liveLimits, LivePages } from "../../../../server/admin/dashboard/live-pages.ts";
 import { SlowValues } from "../../../../server/admin/dashboard/slow-value.ts";
-import { until } from "../../../support/until.ts";
+import { until } from "../../../support/general/until.ts";
 import { serveDashboard } from "./dashboard-fixture.ts";
 
 type Stream = { socket: Socket; received: () => string };

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { selinuxChecks } from "../../../../server/admin/doctor/selinux-checks.ts";
-import { writeFiles } from "../../../support/apt-repository.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { writeFiles } from "../../../support/images/apt-repository.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 async function check(t: TestContext, files: Record<string, string>): Promise<(string | undefined)[][]> {
   const root = temporaryDirectory(t);

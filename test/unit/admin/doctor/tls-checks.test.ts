@@ -4,7 +4,7 @@ import { tlsChecks } from "../../../../server/admin/doctor/tls-checks.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
 import type { ClusterNode } from "../../../../server/state/model/node.ts";
 import { writeSyntheticImage } from "../../../../server/testbed/simulate/synthetic-image.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 test("doctor names the nodes that need plain text, and then recommends requireTls", async (t) => {
   const { core, run } = await serveHead(t);

@@ -3,9 +3,9 @@ import { describe, it } from "node:test";
 import { UnclearColumns } from "../../../../server/admin/import/column-questions.ts";
 import type { Imported } from "../../../../server/admin/import/import-files.ts";
 import { withAnswers } from "../../../../server/cli/commands/cluster/import-questions.ts";
-import { generatedList, machinesOf } from "../../../support/generated-lists.ts";
-import { check, importTexts } from "../../../support/importing.ts";
-import { seededRandom } from "../../../support/seed.ts";
+import { generatedList, machinesOf } from "../../../support/inventory/generated-lists.ts";
+import { check, importTexts } from "../../../support/inventory/importing.ts";
+import { seededRandom } from "../../../support/general/seed.ts";
 
 /** `#` is the number of the machine. */
 const [mac, ip, bmcMac, bmcIp] = ["02:00:00:0a:00:0#", "10.1.0.#", "02:00:00:0b:00:0#", "10.2.0.#"];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { writeTable } from "../../../../server/admin/import/write-table.ts";
-import { importTexts, lostItems } from "../../../support/importing.ts";
+import { importTexts, lostItems } from "../../../support/inventory/importing.ts";
 
 const pairs = ({ description }) => description.nodes.map(({ name, serial }) => `${name} ${serial}`);
 const named = (text: string | string[], names = "n[1-2]") => importTexts(text, { names });

@@ -6,7 +6,7 @@ import { describeError } from "../../../../server/cli/output/problem.ts";
 import { type Format, formats } from "../../../../server/admin/import/formats.ts";
 import { readCluster } from "../../../../server/state/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../../server/state/inventory/file/write-cluster.ts";
-import { check, generatedFile, importTexts, lostItems } from "../../../support/importing.ts";
+import { check, generatedFile, importTexts, lostItems } from "../../../support/inventory/importing.ts";
 
 const [a, b] = ["02:00:00:00:00:01", "02:00:00:00:00:02"];
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { describeError } from "../../../../server/cli/output/problem.ts";
-import { check, importTexts, lostItems, nodeLines } from "../../../support/importing.ts";
+import { check, importTexts, lostItems, nodeLines } from "../../../support/inventory/importing.ts";
 
 const [a, b] = ["02:00:00:00:00:01", "02:00:00:00:00:02"];
 

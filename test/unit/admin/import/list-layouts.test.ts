@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { RowCondition } from "../../../../server/admin/import/formats.ts";
 import type { Imported } from "../../../../server/admin/import/import-files.ts";
 import { writeTable } from "../../../../server/admin/import/write-table.ts";
-import { check, importTexts, lostItems, nodeLines } from "../../../support/importing.ts";
+import { check, importTexts, lostItems, nodeLines } from "../../../support/inventory/importing.ts";
 
 const mac = (last: number): string => `02:00:00:00:00:0${last}`;
 

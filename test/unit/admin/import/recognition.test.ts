@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { check, importTexts, lostItems, nodeLines } from "../../../support/importing.ts";
+import { check, importTexts, lostItems, nodeLines } from "../../../support/inventory/importing.ts";
 
 const [a, b] = ["02:00:00:00:00:01", "02:00:00:00:00:02"];
 const both = [`cn01 10.0.1.11 ${a}`, `cn02 10.0.1.12 ${b}`];

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { describeError, exitStatusOfError } from "../../../../server/cli/output/problem.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { provisionOrThrow } from "../../cli/in-process.ts";
 
 process.chdir(join(import.meta.dirname, "samples"));

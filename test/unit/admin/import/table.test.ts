@@ -7,9 +7,9 @@ import { strFromU8, strToU8, unzipSync, zipSync } from "fflate";
 import { readWorkbook } from "../../../../server/admin/import/workbook.ts";
 import { writeCluster } from "../../../../server/state/inventory/file/write-cluster.ts";
 import { writeTable } from "../../../../server/admin/import/write-table.ts";
-import { anyDescription } from "../../../support/descriptions.ts";
-import { fc } from "../../../support/fast-check.ts";
-import { importTexts } from "../../../support/importing.ts";
+import { anyDescription } from "../../../support/inventory/descriptions.ts";
+import { fc } from "../../../support/general/fast-check.ts";
+import { importTexts } from "../../../support/inventory/importing.ts";
 
 const nodesOf = (text: string): string[] =>
   importTexts(text).description.nodes.map(({ name, macs, ip, unreadAddress }) =>

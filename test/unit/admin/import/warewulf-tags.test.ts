@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lineagesOf } from "../../../../server/state/model/lineage.ts";
 import { effectiveSettings } from "../../../../server/state/model/settings/effective.ts";
-import { importTexts, lostItems } from "../../../support/importing.ts";
+import { importTexts, lostItems } from "../../../support/inventory/importing.ts";
 
 test("Warewulf's tags become variables with Warewulf's precedence", () => {
   const imported = importTexts(`nodeprofiles:

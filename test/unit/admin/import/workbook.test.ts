@@ -5,7 +5,7 @@ import { importFiles } from "../../../../server/admin/import/import-files.ts";
 import { formatNumber } from "../../../../server/admin/import/number-format.ts";
 import { readWorkbook } from "../../../../server/admin/import/workbook.ts";
 import { tableLines } from "../../../../server/cli/commands/cluster/import-report.ts";
-import { lostItems } from "../../../support/importing.ts";
+import { lostItems } from "../../../support/inventory/importing.ts";
 
 const schema = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
 const text = (value: string, style = 0): string =>

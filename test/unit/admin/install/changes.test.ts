@@ -13,7 +13,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { test, type TestContext } from "node:test";
 import { applyFeature, type Change, undoFeature } from "../../../../server/admin/install/changes.ts";
 import type { Session } from "../../../../server/admin/install/session.ts";
-import { treeChanges } from "../../../support/file-tree.ts";
+import { treeChanges } from "../../../support/general/file-tree.ts";
 import { System } from "./system.ts";
 
 const manifest = "/var/lib/provision-install/manifest.json";

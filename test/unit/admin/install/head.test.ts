@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { installHead, type Source, uninstallHead } from "../../../../server/admin/install/head.ts";
 import type { Session } from "../../../../server/admin/install/session.ts";
-import { treeChanges } from "../../../support/file-tree.ts";
+import { treeChanges } from "../../../support/general/file-tree.ts";
 import { System } from "./system.ts";
 
 const completion = { bash: "bash\n", zsh: "zsh\n", mon: "mon\n" };

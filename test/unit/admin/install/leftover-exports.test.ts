@@ -3,7 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { removeLeftoverExports } from "../../../../server/admin/install/leftover-exports.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("uninstalling removes the head's exports from the running server, except in a dry run", async (t) => {
   const directory = temporaryDirectory(t);

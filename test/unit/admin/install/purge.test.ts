@@ -7,7 +7,7 @@ import { findData } from "../../../../server/admin/install/data.ts";
 import { installHead } from "../../../../server/admin/install/head.ts";
 import { purgeData, savePurgeList } from "../../../../server/admin/install/purge.ts";
 import type { Session } from "../../../../server/admin/install/session.ts";
-import { treeChanges } from "../../../support/file-tree.ts";
+import { treeChanges } from "../../../support/general/file-tree.ts";
 import { System } from "./system.ts";
 
 const config = "/etc/provision/provision.yaml";

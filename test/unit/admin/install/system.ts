@@ -4,8 +4,8 @@ import type { TestContext } from "node:test";
 import { withSession } from "../../../../server/admin/install/changes.ts";
 import type { Action, Conflict, Session } from "../../../../server/admin/install/session.ts";
 import { SystemRoot } from "../../../../server/admin/install/system-root.ts";
-import { describeTree } from "../../../support/file-tree.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { describeTree } from "../../../support/general/file-tree.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 type RunOptions = { dryRun?: boolean; overwrite?: boolean };
 

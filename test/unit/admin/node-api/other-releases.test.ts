@@ -10,12 +10,12 @@ import { ownDisks, withVanishedDisks } from "../../../../server/netboot/tracker/
 import * as schemas from "../../../../server/state/model/node-reports.ts";
 import { upgradePhase, upgradeReport } from "../../../../server/state/model/older-agents.ts";
 import { storageWord } from "../../../../server/state/model/storage-word.ts";
-import { storageFindings } from "../../../support/problem-texts.ts";
+import { storageFindings } from "../../../support/nodes/problem-texts.ts";
 import { ProblemStore } from "../../../../server/state/store/problem-store.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
-import { openInventory } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { troubledReport } from "../../../support/troubled-node.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { openInventory } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { troubledReport } from "../../../support/nodes/troubled-node.ts";
 import { FakeHead } from "../../agent/fake-head.ts";
 import { raid5Reports } from "../../agent/storage/reports.ts";
 

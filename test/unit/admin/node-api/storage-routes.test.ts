@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test, type TestContext } from "node:test";
 import type { StorageReport } from "../../../../common/contract.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
 
 type Rack = Awaited<ReturnType<typeof openBootRack>>;
 

@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { deliver } from "../../../../server/admin/notifications/command.ts";
 import { messageAbout } from "../../../../server/admin/notifications/message.ts";
 import { readOrEmpty } from "../../../../server/base/os/files.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { until } from "../../../support/until.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { until } from "../../../support/general/until.ts";
 
 const about = (...texts) =>
   messageAbout(

@@ -8,9 +8,9 @@ import { problemFinder } from "../../../../server/admin/use-cases/problem-finder
 import { withoutQuotations } from "../../../../server/admin/use-cases/redaction.ts";
 import { readOrEmpty } from "../../../../server/base/os/files.ts";
 import { ProblemStore } from "../../../../server/state/store/problem-store.ts";
-import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { until } from "../../../support/until.ts";
+import { hardwareWith, healthScene } from "../../../support/nodes/health-scene.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { until } from "../../../support/general/until.ts";
 import { provision } from "../../cli/in-process.ts";
 import { serveDashboard } from "../dashboard/dashboard-fixture.ts";
 import { ofHead, ofNode } from "../../../../server/state/problems/open-problem.ts";

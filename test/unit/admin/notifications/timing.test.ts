@@ -4,7 +4,7 @@ import { ProblemLedger } from "../../../../server/admin/notifications/ledger.ts"
 import { messageAbout } from "../../../../server/admin/notifications/message.ts";
 import { Sender } from "../../../../server/admin/notifications/sender.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 
 const problem = (node, text = "link down", more = {}) => ({ key: `${node} x`, node, text, ...more });
 

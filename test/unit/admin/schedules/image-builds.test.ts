@@ -5,10 +5,10 @@ import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
 import { hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
 import { createImageSchedules } from "../../../../server/admin/schedules/image-builds.ts";
 import { type Log, silentLog } from "../../../../server/base/lib/log.ts";
-import { addVersion, writeImageVersions } from "../../../support/image-versions.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { addVersion, writeImageVersions } from "../../../support/images/image-versions.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { withoutQuotations } from "../../../../server/admin/use-cases/redaction.ts";
-import { until } from "../../../support/until.ts";
+import { until } from "../../../support/general/until.ts";
 
 const nightly = { schedule: "0 3 * * *", tag: "canary", keep: 2 };
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sharedSpaceComponent } from "../../../../server/admin/schedules/shared-space.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
-import { until } from "../../../support/until.ts";
+import { until } from "../../../support/general/until.ts";
 
 const disk = (gibibytes, free, inodes = {}) => ({
   bsize: 4096,

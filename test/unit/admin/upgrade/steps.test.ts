@@ -6,9 +6,9 @@ import { upgradeChecks } from "../../../../server/admin/upgrade/doctor.ts";
 import { provisionVersion } from "../../../../server/paths.ts";
 import { loadConfig } from "../../../../server/state/config/load.ts";
 import type { Core } from "../../../../server/wiring/core.ts";
-import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
-import { addVersion } from "../../../support/image-versions.ts";
-import { editDatabase, offlineHead } from "../../../support/offline-head.ts";
+import { hardwareWith, healthScene } from "../../../support/nodes/health-scene.ts";
+import { addVersion } from "../../../support/images/image-versions.ts";
+import { editDatabase, offlineHead } from "../../../support/head/offline-head.ts";
 import { provision } from "../../cli/in-process.ts";
 
 const cluster = `version: 1

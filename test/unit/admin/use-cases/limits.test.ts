@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { limits } from "../../../../server/base/lib/limits.ts";
 import { parsePlacedYaml } from "../../../../server/base/lib/placed-yaml.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 import { serveApi } from "../api/api-fixture.ts";
 
 function lines(count: number, line: (index: number) => string): string {

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { limits } from "../../../../server/base/lib/limits.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
-import { addVersion } from "../../../support/image-versions.ts";
-import { fillMetrics } from "../../../support/metrics-scene.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { addVersion } from "../../../support/images/image-versions.ts";
+import { fillMetrics } from "../../../support/head/metrics-scene.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 import { serveApi } from "../api/api-fixture.ts";
 
 function read(file: string): string {

@@ -6,8 +6,8 @@ import {
   groupSchema,
   updateNodesSchema,
 } from "../../../../server/state/model/change-requests.ts";
-import { openInventory, testAuthor } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openInventory, testAuthor } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 /** Opens the services. Requests pass through their schemas, as they do in the API. */
 async function open(t: TestContext, options: Parameters<typeof openInventory>[1] = {}) {

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openCore } from "../../../../server/wiring/core.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
-import { configIn } from "../../../support/head-config.ts";
-import { inventoryCommands } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { configIn } from "../../../support/head/head-config.ts";
+import { inventoryCommands } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("every value that holds for a node, and who says so; no secret among them", async (t) => {
   const state = temporaryDirectory(t);

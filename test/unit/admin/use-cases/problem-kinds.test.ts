@@ -21,7 +21,7 @@ import { createAddressServer, dhcpComponent } from "../../../../server/wiring/bo
 import { dnsComponent } from "../../../../server/wiring/network-servers.ts";
 import { serviceProblems } from "../../../../server/workload/balancer/problems.ts";
 import { slurmStatus } from "../../../../server/workload/slurm/findings.ts";
-import { until } from "../../../support/until.ts";
+import { until } from "../../../support/general/until.ts";
 import { array, problemScene, storageWith } from "./problem-scene.ts";
 import { discoveryComponent } from "../../../../server/nodes/discovery/component.ts";
 import { Switches } from "../../../../server/nodes/discovery/switches.ts";

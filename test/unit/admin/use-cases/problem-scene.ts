@@ -5,7 +5,7 @@ import { problemFinder } from "../../../../server/admin/use-cases/problem-finder
 import { systemClock } from "../../../../server/base/lib/clock.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { Components } from "../../../../server/state/host/components.ts";
-import { healthScene } from "../../../support/health-scene.ts";
+import { healthScene } from "../../../support/nodes/health-scene.ts";
 import { provision } from "../../cli/in-process.ts";
 import { serveDashboard } from "../dashboard/dashboard-fixture.ts";
 

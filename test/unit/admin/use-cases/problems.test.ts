@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DelayedWriter } from "../../../../server/base/lib/delayed-writer.ts";
 import { reportOf } from "../../../../server/state/problems/component-report.ts";
-import { until } from "../../../support/until.ts";
+import { until } from "../../../support/general/until.ts";
 import { array, problemScene, storageWith } from "./problem-scene.ts";
 
 const disk = "serial Z2 at pci-0000:00:07.0-scsi-0:0:1:0";

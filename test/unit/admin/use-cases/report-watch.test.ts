@@ -4,7 +4,7 @@ import { backupComponent } from "../../../../server/admin/schedules/database.ts"
 import { ReportWatch, watchLimits } from "../../../../server/admin/use-cases/report-watch.ts";
 import { monotonicClock } from "../../../../server/base/lib/clock.ts";
 import { every } from "../../../../server/base/os/every.ts";
-import { until } from "../../../support/until.ts";
+import { until } from "../../../support/general/until.ts";
 import { problemScene } from "./problem-scene.ts";
 
 const [n1, n2] = [{ id: 1 }, { id: 2 }];

@@ -7,7 +7,7 @@ import pino from "pino";
 import { createApi } from "../../../../server/admin/api/server.ts";
 import { parseConfig } from "../../../../server/state/config/load.ts";
 import { openCore } from "../../../../server/wiring/core.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { unversionedRoutes } from "../../../../server/admin/api/unversioned/routes.ts";
 
 type Ask = (method: string, path: string, body?: object) => Promise<{ status: number; text: string }>;

@@ -7,7 +7,7 @@ import { kernelArgumentChecks } from "../../../../server/admin/doctor/kernel-arg
 import { formatError } from "../../../../server/base/lib/errors.ts";
 import type { ClusterNode } from "../../../../server/state/model/node.ts";
 import { NodeStore } from "../../../../server/state/store/node-store.ts";
-import { type ServedHead, serveHead } from "../../../support/served-head.ts";
+import { type ServedHead, serveHead } from "../../../support/head/served-head.ts";
 
 const mac = ["--mac", "02:aa:00:00:00:01"];
 

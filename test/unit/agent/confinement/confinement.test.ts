@@ -7,9 +7,9 @@ import { afterEach, test, type TestContext } from "node:test";
 import { affinityOf } from "../../../../agent/confinement/affinity.ts";
 import { confineProcesses } from "../../../../agent/confinement/confinement.ts";
 import { agentCpusFile } from "../../../../common/agent-cpus.ts";
-import { allCpus, cpusOf, firstCpu, needsTwoCpus, printCpus } from "../../../support/cpu-affinity.ts";
-import { writeTree } from "../../../support/node-root.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { allCpus, cpusOf, firstCpu, needsTwoCpus, printCpus } from "../../../support/jobs/cpu-affinity.ts";
+import { writeTree } from "../../../support/nodes/node-root.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 function releaseAllThreads(): void {
   const release = affinityOf(allCpus);

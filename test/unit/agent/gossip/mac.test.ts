@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { hmacSha256 } from "../../../../agent/gossip/mac.ts";
 
 test("the result equals OpenSSL's HMAC-SHA256 for any sequence of keys and messages", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import type { LoadEntry } from "../../../../common/contract.ts";
 import {
   entryAgeMs,
@@ -20,7 +20,7 @@ import {
   roomForEntries,
 } from "../../../../agent/gossip/message.ts";
 import { fromSmallFloat, smallFloatLimit, toSmallFloat } from "../../../../agent/gossip/small-float.ts";
-import { anyEntry, someEntry, wireEntries } from "../../../support/gossip-entries.ts";
+import { anyEntry, someEntry, wireEntries } from "../../../support/cluster/gossip-entries.ts";
 
 const key = { id: 7, secret: Buffer.alloc(32, 0x5a) };
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { entryBytes } from "../../../../agent/gossip/entry.ts";
 import { countPacked, packEntries, unpackEntries } from "../../../../agent/gossip/packing.ts";
-import { anyEntry, someEntry, wireEntries } from "../../../support/gossip-entries.ts";
+import { anyEntry, someEntry, wireEntries } from "../../../support/cluster/gossip-entries.ts";
 
 const three = wireEntries(
   [someEntry, { ...someEntry, id: 8, draining: true }, { ...someEntry, id: 4 }],

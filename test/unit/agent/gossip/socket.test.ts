@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { bootClockMs } from "../../../../agent/gossip/clock.ts";
 import { messageLimitBytes } from "../../../../agent/gossip/message.ts";
 import { GossipSocket } from "../../../../agent/gossip/socket.ts";
-import { timeLimit } from "../../../support/time-limit.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
 
 /** Opens a GossipSocket on 127.0.0.2 and a node:dgram socket with the same port on 127.0.0.3. */
 async function pair(t: TestContext) {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import type { LoadEntry } from "../../../../common/contract.ts";
 import { entryAgeMs, entryBytes, entryId } from "../../../../agent/gossip/entry.ts";
 import { compareVersions, LoadTable } from "../../../../agent/gossip/table.ts";
 import { randomFrom } from "../../../../server/testbed/simulate/random.ts";
-import { someEntry, wireEntries } from "../../../support/gossip-entries.ts";
+import { someEntry, wireEntries } from "../../../support/cluster/gossip-entries.ts";
 
 const all = (): boolean => true;
 const entry = (id: number, sequence: number, more: Partial<LoadEntry> = {}): LoadEntry => ({

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { ownSender } from "../../../../agent/hardware/cable-probes.ts";
 import { testCables } from "../../../../agent/hardware/cable-test.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 /** Returns the result for the standby NIC b. `heard` has the senders by NIC and VLAN. nics.full.test.ts sends real frames. */
 async function verdict(

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { testNetwork } from "../../../../agent/hardware/network-test.ts";
 import { runTaskProgram } from "../../../../agent/session/tasks.ts";
 import { bundlePrograms } from "../../../../server/state/host/agent-bundle.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const task = { kind: "network", token: "5a".repeat(16) } as const;
 const peer = "127.0.0.1";

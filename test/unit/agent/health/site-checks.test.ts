@@ -8,8 +8,8 @@ import { type CheckResult, runCheck } from "../../../../agent/health/run-check.t
 import { SiteChecks } from "../../../../agent/health/site-checks.ts";
 import { readText } from "../../../../agent/lib/files.ts";
 import type { HealthChecks } from "../../../../common/health-checks.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { until } from "../../../support/until.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { until } from "../../../support/general/until.ts";
 
 async function outcome(command: string, timeoutSeconds = 60): Promise<string> {
   const result = await runCheck(command, timeoutSeconds).result;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 import { DiskHealth } from "../../../../agent/health/disk-health.ts";
 import { smartResult } from "../../../../agent/health/smart.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 // The outputs are invented, with the field names of smartctl 7.
 const printed = (output) => ({ stdout: JSON.stringify(output), stderr: "" });

@@ -3,8 +3,8 @@ import { readdirSync, statSync } from "node:fs";
 import { test } from "node:test";
 import { failingWrites, writableMounts } from "../../../../agent/health/writes.ts";
 import { requiredMountOption } from "../../../../common/mount-options.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { until } from "../../../support/until.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { until } from "../../../support/general/until.ts";
 
 const mountAt = (target) => () => [{ source: "/dev/sda1", target, type: "ext4", options: ["rw"] }];
 

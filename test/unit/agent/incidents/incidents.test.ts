@@ -8,7 +8,7 @@ import { enableEfiPstore, queuePreviousBoot } from "../../../../agent/incidents/
 import { IncidentQueue } from "../../../../agent/incidents/queue.ts";
 import { watchIncidents } from "../../../../agent/incidents/watch.ts";
 import { type IncidentReport, incidentText } from "../../../../common/incidents.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const say = (): void => undefined;
 

@@ -10,8 +10,8 @@ import { SubmittedJobs } from "../../../../agent/jobs/submitted.ts";
 import { frame, twoTexts } from "../../../../agent/local/frames.ts";
 import type { LocalConnection } from "../../../../agent/local/native.ts";
 import type { Channel } from "../../../../agent/peers/channel.ts";
-import { noMigration } from "../../../support/no-migration.ts";
-import { peerPair, testMember } from "../../../support/peer-pair.ts";
+import { noMigration } from "../../../support/jobs/no-migration.ts";
+import { peerPair, testMember } from "../../../support/cluster/peer-pair.ts";
 import { processBytes } from "./process-bytes.ts";
 
 function connectionOf(): { connection: LocalConnection; sent: string[] } {

@@ -4,8 +4,8 @@ import { encodeJobHello } from "../../../../agent/jobs/job-hello.ts";
 import { JobHost } from "../../../../agent/jobs/host.ts";
 import { frame } from "../../../../agent/local/frames.ts";
 import type { Native } from "../../../../agent/local/native.ts";
-import { peerPair, testMember } from "../../../support/peer-pair.ts";
-import { timeLimit } from "../../../support/time-limit.ts";
+import { peerPair, testMember } from "../../../support/cluster/peer-pair.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
 import { processBytes } from "./process-bytes.ts";
 
 /** A node whose processes do nothing but be killed, and a member that sends it jobs. */

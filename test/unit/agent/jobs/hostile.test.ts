@@ -10,8 +10,8 @@ import { frame, FrameError } from "../../../../agent/local/frames.ts";
 import type { LocalConnection, Native } from "../../../../agent/local/native.ts";
 import { answer } from "../../../../agent/local/server.ts";
 import type { Peers } from "../../../../agent/peers/channel.ts";
-import { noMigration } from "../../../support/no-migration.ts";
-import { peerPair, testMember } from "../../../support/peer-pair.ts";
+import { noMigration } from "../../../support/jobs/no-migration.ts";
+import { peerPair, testMember } from "../../../support/cluster/peer-pair.ts";
 import { processBytes } from "./process-bytes.ts";
 
 /** A user's connection, and what it was told. */

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { foldNames } from "../../../../common/fold-names.ts";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { foldOutputs, OutputCollector } from "../../../../common/fold-outputs.ts";
 import { MemberRangeError, namesInRange } from "../../../../agent/jobs/member-range.ts";
-import { testMember } from "../../../support/peer-pair.ts";
+import { testMember } from "../../../support/cluster/peer-pair.ts";
 
 const members = [
   testMember(0),

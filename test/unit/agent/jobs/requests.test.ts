@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { encodeJobHello, parseJobHello } from "../../../../agent/jobs/job-hello.ts";
 import type { JobRecord } from "../../../../agent/jobs/job-record.ts";
 import { jobTable } from "../../../../agent/jobs/job-table.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Selection, selectMembers } from "../../../../agent/jobs/selection.ts";
-import { testMember } from "../../../support/peer-pair.ts";
+import { testMember } from "../../../support/cluster/peer-pair.ts";
 
 const head = testMember(0, { name: "head", role: "head", architecture: "amd64" });
 const intel = testMember(1, { architecture: "amd64", groups: ["mixed"] });

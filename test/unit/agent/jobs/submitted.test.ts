@@ -6,7 +6,7 @@ import { isAlive, type Process, readProcess, signalProcess } from "../../../../a
 import { SubmittedJobs } from "../../../../agent/jobs/submitted.ts";
 import { frame } from "../../../../agent/local/frames.ts";
 import type { LocalConnection } from "../../../../agent/local/native.ts";
-import { until } from "../../../support/until.ts";
+import { until } from "../../../support/general/until.ts";
 
 const uid = process.getuid?.() ?? 0;
 

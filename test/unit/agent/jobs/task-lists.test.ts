@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseRunRequest } from "../../../../agent/jobs/run-request.ts";
 import { capacitiesOf } from "../../../../agent/jobs/task-lists.ts";
 import type { KnownLoad } from "../../../../common/contract.ts";
-import { testMember } from "../../../support/peer-pair.ts";
+import { testMember } from "../../../support/cluster/peer-pair.ts";
 
 const down = testMember(6, { architecture: "amd64" });
 const live = [

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { callAt, everyTick, nextTick, tickAfter } from "../../../../agent/lib/tick.ts";
-import { mockTicks } from "../../../support/mock-ticks.ts";
+import { mockTicks } from "../../../support/general/mock-ticks.ts";
 
 test("the next tick is never later than the period, and stays on its schedule if a timer is a little early", () => {
   const ticks = [1999, 2000, 2003, 2900].map((fromMs) => tickAfter(fromMs, 2000));

@@ -5,7 +5,7 @@ import { type TestContext, test } from "node:test";
 import type { CommandResult, Run } from "../../../../agent/lib/run-program.ts";
 import { isInUse } from "../../../../agent/limits/job-users.ts";
 import { slurmdMarkerFile } from "../../../../common/limits.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 function rootWith(t: TestContext, files: Record<string, string>): string {
   const root = temporaryDirectory(t);

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { applyLimitsWithoutSystemd } from "../../../../agent/limits/node-limits.ts";
 import { limitsScript } from "../../../../common/limits.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("an agent whose root is a directory sets no limits on the machine that it runs on", async (t) => {
   const root = temporaryDirectory(t);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { Asks } from "../../../../agent/membership/asks.ts";
 import type { JobAsk, Reply } from "../../../../agent/placement/reserve.ts";
-import { peerPair, testMember } from "../../../support/peer-pair.ts";
+import { peerPair, testMember } from "../../../support/cluster/peer-pair.ts";
 
 const ask = { cores: 1, memoryMiB: 10, uid: 1000 };
 const estimate = {

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { followHead } from "../../../../agent/membership/head-role.ts";
 import type { Membership } from "../../../../common/membership.ts";
 import { makeAuthority } from "../../../../server/nodes/trust/authority.ts";
-import { identity } from "../../../support/mesh-scene.ts";
+import { identity } from "../../../support/cluster/mesh-scene.ts";
 
 const membership: Membership = {
   version: "1",

@@ -6,8 +6,8 @@ import { test, type TestContext } from "node:test";
 import { connectHead, type HeadClient } from "../../../../agent/session/head-client.ts";
 import { Joining } from "../../../../agent/membership/joining.ts";
 import { Members } from "../../../../agent/membership/members.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 type Rack = Awaited<ReturnType<typeof openBootRack>>;
 

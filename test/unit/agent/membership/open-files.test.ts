@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { OpenFiles } from "../../../../agent/membership/open-files.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("a file is read as it is now, from its beginning, up to 4 KiB", (t) => {
   const path = join(temporaryDirectory(t), "figure");

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { RebootWhen } from "../../../../common/contract.ts";
 import { Members } from "../../../../agent/membership/members.ts";
 import { RebootOrder } from "../../../../agent/membership/reboot-order.ts";
-import { testMember } from "../../../support/peer-pair.ts";
+import { testMember } from "../../../support/cluster/peer-pair.ts";
 
 const membership = {
   version: "1",

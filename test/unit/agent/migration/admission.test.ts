@@ -5,7 +5,7 @@ import { type CpuFeatures, parseCpuFeatures } from "../../../../agent/migration/
 import { IncomingMove } from "../../../../agent/migration/incoming.ts";
 import { loopback } from "../../../../agent/migration/loopback.ts";
 import { isTooOld, moveMessage, type Offer, textOf } from "../../../../agent/migration/protocol.ts";
-import { testMember } from "../../../support/peer-pair.ts";
+import { testMember } from "../../../support/cluster/peer-pair.ts";
 
 const cpu = (flags: string) =>
   parseCpuFeatures("x64", `processor\t: 0\nflags\t\t: fpu ${flags}\nbugs\t\t: spectre_v1\n`);

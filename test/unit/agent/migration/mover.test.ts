@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { Mover } from "../../../../agent/migration/mover.ts";
 import { moveMessage } from "../../../../agent/migration/protocol.ts";
 import { TargetHistory } from "../../../../agent/migration/target-history.ts";
-import { testMember } from "../../../support/peer-pair.ts";
+import { testMember } from "../../../support/cluster/peer-pair.ts";
 
 type Reply = { accepts: boolean; reason: string };
 

@@ -6,8 +6,8 @@ import type { Mover, MoveRequest } from "../../../../agent/migration/mover.ts";
 import { Supervisor } from "../../../../agent/migration/supervisor.ts";
 import { ownArchitecture } from "../../../../common/architecture.ts";
 import type { Member } from "../../../../common/membership.ts";
-import { testMember } from "../../../support/peer-pair.ts";
-import { until } from "../../../support/until.ts";
+import { testMember } from "../../../support/cluster/peer-pair.ts";
+import { until } from "../../../support/general/until.ts";
 
 type TestJob = { id: string; ageMs?: number; isBusy?: boolean; hasSocket?: boolean; threads?: number };
 

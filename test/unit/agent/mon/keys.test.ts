@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { readKeys } from "../../../../agent/mon/keys.ts";
 
 describe("parsing terminal input", () => {

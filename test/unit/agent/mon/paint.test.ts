@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import type { Line } from "../../../../agent/mon/canvas.ts";
 import { paint, plainText } from "../../../../agent/mon/paint.ts";
 import { drawPicture } from "../../../../agent/mon/picture.ts";

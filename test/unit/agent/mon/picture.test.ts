@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import type { Capabilities } from "../../../../agent/mon/capabilities.ts";
 import { decodeJobs } from "../../../../agent/local/job-list.ts";
 import { plainText } from "../../../../agent/mon/paint.ts";

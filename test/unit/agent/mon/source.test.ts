@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, describe, it } from "node:test";
 import { AgentSource, type Fresh, Recording } from "../../../../agent/mon/source.ts";
-import { timeLimit } from "../../../support/time-limit.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
 import { membersOf, sampleAtMs } from "./scene.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "mon-"));

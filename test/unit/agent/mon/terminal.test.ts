@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { timeLimit } from "../../../support/time-limit.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
 import { mon, PseudoTerminal } from "./pseudo-terminal.ts";
 import { membersOf, sampleAtMs } from "./scene.ts";
 

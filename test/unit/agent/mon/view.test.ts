@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { drawPicture } from "../../../../agent/mon/picture.ts";
 import { firstView, press, type View } from "../../../../agent/mon/view.ts";
 import { anySample, anyView } from "./picture.test.ts";

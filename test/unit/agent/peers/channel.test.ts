@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import type { Channel } from "../../../../agent/peers/channel.ts";
 import { messageLimit, windowBytes } from "../../../../agent/peers/mux-channel.ts";
-import { peerPair, testMember } from "../../../support/peer-pair.ts";
+import { peerPair, testMember } from "../../../support/cluster/peer-pair.ts";
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import {
   type Frame,
   FrameReader,
@@ -9,7 +9,7 @@ import {
   PeerFrameError,
 } from "../../../../agent/peers/frames.ts";
 import { Mux } from "../../../../agent/peers/mux.ts";
-import { testMember } from "../../../support/peer-pair.ts";
+import { testMember } from "../../../support/cluster/peer-pair.ts";
 
 const frames = fc.array(
   fc.record(

@@ -6,7 +6,7 @@ import { connect } from "node:tls";
 import type { Channel } from "../../../../agent/peers/channel.ts";
 import type { Mesh } from "../../../../agent/peers/mesh.ts";
 import { makeAuthority } from "../../../../server/nodes/trust/authority.ts";
-import { freePort, identity, loopbackMember, meshOf } from "../../../support/mesh-scene.ts";
+import { freePort, identity, loopbackMember, meshOf } from "../../../support/cluster/mesh-scene.ts";
 
 const authority = makeAuthority();
 const port = await freePort();

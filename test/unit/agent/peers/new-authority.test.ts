@@ -7,7 +7,7 @@ import type { Channel } from "../../../../agent/peers/channel.ts";
 import { Link } from "../../../../agent/peers/link.ts";
 import type { Authority } from "../../../../server/state/model/trust.ts";
 import { makeAuthority, successorOf } from "../../../../server/nodes/trust/authority.ts";
-import { freePort, identity, loopbackMember, meshOf } from "../../../support/mesh-scene.ts";
+import { freePort, identity, loopbackMember, meshOf } from "../../../support/cluster/mesh-scene.ts";
 
 const old = makeAuthority();
 const fresh = successorOf(old);

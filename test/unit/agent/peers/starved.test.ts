@@ -7,7 +7,7 @@ import { connect as connectTls } from "node:tls";
 import { Duplex } from "node:stream";
 import { connectHead } from "../../../../agent/session/head-client.ts";
 import { makeAuthority } from "../../../../server/nodes/trust/authority.ts";
-import { freePort, loopbackMember, meshOf } from "../../../support/mesh-scene.ts";
+import { freePort, loopbackMember, meshOf } from "../../../support/cluster/mesh-scene.ts";
 
 const authority = makeAuthority();
 const members = Array.from({ length: 14 }, (_, index) => loopbackMember(index + 1));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { choose, type Choice, type NodeView } from "../../../../agent/placement/choose.ts";
 import type { NodeLoad } from "../../../../agent/placement/estimate.ts";
 import { InFlight } from "../../../../agent/placement/in-flight.ts";

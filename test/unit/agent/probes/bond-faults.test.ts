@@ -6,9 +6,9 @@ import { System } from "../../../../agent/probes/system.ts";
 import { bondGuardProblems } from "../../../../agent/problems/bond-guards.ts";
 import { bondsFile } from "../../../../common/bonds.ts";
 import { bondChanges, linkProblems } from "../../../../server/netboot/tracker/bond-changes.ts";
-import { linkTroubles } from "../../../support/problem-texts.ts";
+import { linkTroubles } from "../../../support/nodes/problem-texts.ts";
 import { bondReportSchema } from "../../../../server/state/model/node-reports.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 /** These are files of /proc/net/bonding from Linux 6.12. */
 const [good, split, none] = ["good", "split", "none"].map((name) =>

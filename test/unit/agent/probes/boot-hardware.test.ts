@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { System } from "../../../../agent/probes/system.ts";
 import { hardwareSchema } from "../../../../server/state/model/node-reports.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { deviceAliases } from "../../../support/whole-initrd.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { deviceAliases } from "../../../support/images/whole-initrd.ts";
 
 test("the agent reports each kind of CPU and device once, or nothing if the head would refuse it", (t) => {
   const root = temporaryDirectory(t);

@@ -5,9 +5,9 @@ import { test } from "node:test";
 import { parseMemoryModules } from "../../../../agent/probes/firmware.ts";
 import { System } from "../../../../agent/probes/system.ts";
 import { hardwareSchema } from "../../../../server/state/model/node-reports.ts";
-import { fc } from "../../../support/fast-check.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { until } from "../../../support/until.ts";
+import { fc } from "../../../support/general/fast-check.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { until } from "../../../support/general/until.ts";
 
 /** Returns an SMBIOS structure. `fields` holds bytes by their offset. */
 function structure(

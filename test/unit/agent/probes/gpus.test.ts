@@ -6,8 +6,8 @@ import { setImmediate as settle } from "node:timers/promises";
 import { nvidiaDeviceCreator } from "../../../../agent/health/nvidia-devices.ts";
 import { GpuProbe } from "../../../../agent/probes/gpus.ts";
 import { System } from "../../../../agent/probes/system.ts";
-import { writeTree } from "../../../support/node-root.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { writeTree } from "../../../support/nodes/node-root.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 function machine(t: TestContext) {
   const root = temporaryDirectory(t);

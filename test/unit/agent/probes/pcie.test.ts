@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { System } from "../../../../agent/probes/system.ts";
 import { hardwareSchema } from "../../../../server/state/model/node-reports.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("each card is reported once with its narrowest link, and a USB disk is marked", (t) => {
   const root = temporaryDirectory(t);

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 import { Readiness } from "../../../../agent/readiness/readiness.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 /** Returns a Slurm node that waits for a mount. Its clock advances only in `pass`. */
 function scene(t: TestContext, path = "ready") {

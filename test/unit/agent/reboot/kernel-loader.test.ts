@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { loadKernel } from "../../../../agent/reboot/kernel-loader.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 /** Serves a boot's files, and writes a program that reads its input as `mexec --kexec load` does, but loads nothing. */
 async function scene(t: TestContext, { errno = 0, broken = "", status = 200 } = {}) {

@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { RootKeeper } from "../../../../agent/root-disk/keeper.ts";
 import { rootCopyDirectory, type RootDiskConfig } from "../../../../common/root-disk.ts";
-import { flipped, testRootFile } from "../../../support/root-files.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { until } from "../../../support/until.ts";
+import { flipped, testRootFile } from "../../../support/images/root-files.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { until } from "../../../support/general/until.ts";
 
 /** Serves a file with support for open-ended ranges. */
 function serving(content: Buffer): RequestListener {

@@ -4,8 +4,8 @@ import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { isIntact } from "../../../../agent/root-disk/verify.ts";
-import { flipped, testRootFile } from "../../../support/root-files.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { flipped, testRootFile } from "../../../support/images/root-files.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 // A hash block holds 128 hashes, so these files have trees of one and two levels.
 for (const blocks of [2, 128, 129, 1000]) {

@@ -4,9 +4,9 @@ import { adoptAuthorities, trustedAuthorities } from "../../../../agent/session/
 import { installedFile } from "../../../../common/updates.ts";
 import type { Authority } from "../../../../server/state/model/trust.ts";
 import { makeAuthority, successorOf } from "../../../../server/nodes/trust/authority.ts";
-import { identity } from "../../../support/mesh-scene.ts";
-import { writeTree } from "../../../support/node-root.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { identity } from "../../../support/cluster/mesh-scene.ts";
+import { writeTree } from "../../../support/nodes/node-root.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const first = makeAuthority();
 const second = successorOf(first);

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { connectHead } from "../../../../agent/session/head-client.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
-import { idleMachine, runSimulatedAgent } from "../../../support/simulated-agent.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { idleMachine, runSimulatedAgent } from "../../../support/nodes/simulated-agent.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 /** Runs the real session of a booting node against the head's real server, and holds back its first report. */
 async function bootUntilReport(t: TestContext) {

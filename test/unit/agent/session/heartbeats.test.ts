@@ -14,9 +14,9 @@ import { encodeDatagram, type Heartbeat } from "../../../../common/heartbeat.ts"
 import { KeyedDigest } from "../../../../common/keyed-digest.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
 import { changedRules } from "../../../../server/state/model/job-rules.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
-import { idleMachine, runSimulatedAgent } from "../../../support/simulated-agent.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { idleMachine, runSimulatedAgent } from "../../../support/nodes/simulated-agent.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const problem: NodeProblem = { kind: "unit", subject: "site.service", message: "failed" };
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { renewNfsLease } from "../../../../agent/session/nfs-lease.ts";
-import { mockTicks } from "../../../support/mock-ticks.ts";
+import { mockTicks } from "../../../support/general/mock-ticks.ts";
 
 const mounts = `10.0.1.10:/data /data nfs4 rw,vers=4.2,clientaddr=10.0.1.1,addr=10.0.1.10 0 0
 10.0.1.1:/srv/shared /shared nfs4 rw,vers=4.1,addr=10.0.1.1 0 0

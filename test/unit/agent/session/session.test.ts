@@ -10,7 +10,7 @@ import { connectHead } from "../../../../agent/session/head-client.ts";
 import { connectHeartbeats } from "../../../../agent/session/heartbeat-client.ts";
 import { Session } from "../../../../agent/session/session.ts";
 import { FakeHead, type Received } from "../fake-head.ts";
-import { timeLimit } from "../../../support/time-limit.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "session-"));
 after(() => rmSync(scratch, { recursive: true }));

@@ -3,7 +3,7 @@ import { appendFileSync, realpathSync, statSync, truncateSync, writeFileSync } f
 import { join } from "node:path";
 import { test } from "node:test";
 import { contentDigest } from "../../../../agent/shared/content-digest.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("a file above 8 MiB is read to its end only if it is root's, and at most 128 MiB", async (t) => {
   const path = join(realpathSync(temporaryDirectory(t)), "libstd.rlib");

@@ -3,8 +3,8 @@ import { chmodSync } from "node:fs";
 import { test } from "node:test";
 import type { Peers } from "../../../../agent/peers/channel.ts";
 import { SharedDirectories } from "../../../../agent/shared/shared-directories.ts";
-import { peerPair, testMember } from "../../../support/peer-pair.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { peerPair, testMember } from "../../../support/cluster/peer-pair.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 /** The head and two nodes that mount its export at /shared. Anybody can write above the head's path, so each attempt to bind it is logged. */
 function cluster(t) {

@@ -11,7 +11,7 @@ import type { Peers } from "../../../../agent/peers/channel.ts";
 import { FileQueue } from "../../../../agent/shared/file-queue.ts";
 import { PathComparison } from "../../../../agent/shared/path-comparison.ts";
 import { SharedDirectories } from "../../../../agent/shared/shared-directories.ts";
-import { peerPair, testMember } from "../../../support/peer-pair.ts";
+import { peerPair, testMember } from "../../../support/cluster/peer-pair.ts";
 
 const owner = { uid: process.getuid?.() ?? 0, gid: 0, groups: [] };
 const otherUser = { uid: 54_321, gid: 54_321, groups: [] };

@@ -5,7 +5,7 @@ import { inSharedDirectory } from "../../../../agent/jobs/shared-placement.ts";
 import type { Peers } from "../../../../agent/peers/channel.ts";
 import { PathComparison } from "../../../../agent/shared/path-comparison.ts";
 import { SharedDirectories } from "../../../../agent/shared/shared-directories.ts";
-import { peerPair, testMember } from "../../../support/peer-pair.ts";
+import { peerPair, testMember } from "../../../support/cluster/peer-pair.ts";
 
 /** n001 submits jobs. Each other node has the listed NFS mounts, or an agent that predates mount tables. */
 function cluster(others: (string[] | "old agent")[]) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import type { StorageConfig } from "../../../../common/contract.ts";
 import { decide } from "../../../../agent/storage/decide.ts";
 import { rootDiskMount } from "../../../../common/root-disk.ts";

@@ -13,7 +13,7 @@ import {
   writeAt,
   writeClaim,
 } from "../../../../agent/storage/device.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { mark } from "./world.ts";
 
 const mebibyte = 1024 * 1024;

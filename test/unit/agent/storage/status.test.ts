@@ -6,7 +6,7 @@ import type { StorageConfig, StorageReport } from "../../../../common/contract.t
 import { ownDisks, withVanishedDisks } from "../../../../server/netboot/tracker/vanished-disks.ts";
 import { storageWord } from "../../../../server/state/model/storage-word.ts";
 import { storageProblems } from "../../../../server/state/problems/storage-problems.ts";
-import { storageFindings } from "../../../support/problem-texts.ts";
+import { storageFindings } from "../../../support/nodes/problem-texts.ts";
 import { raid5, reportOf, setUp, worldOf } from "./reports.ts";
 import { mark, simDisk } from "./world.ts";
 import { byCause, ofNode } from "../../../../server/state/problems/open-problem.ts";

@@ -4,9 +4,9 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { downloadUpdate } from "../../../../agent/updates/download.ts";
-import { generatedUser, openSite, thisCheckout } from "../../../support/convergence.ts";
-import { seededBytes } from "../../../support/seed.ts";
-import { timeLimit } from "../../../support/time-limit.ts";
+import { generatedUser, openSite, thisCheckout } from "../../../support/nodes/convergence.ts";
+import { seededBytes } from "../../../support/general/seed.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
 import { updateScene } from "./scene.ts";
 
 test("one new node, drain or user costs a node a few kilobytes", timeLimit(300), async (t) => {

@@ -1,6 +1,6 @@
 import { test } from "node:test";
-import { runConvergence, thisCheckout } from "../../../support/convergence.ts";
-import { timeLimit } from "../../../support/time-limit.ts";
+import { runConvergence, thisCheckout } from "../../../support/nodes/convergence.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
 
 test(
   "after changes, lost connections and restarts, nodes have what a fresh boot gives",

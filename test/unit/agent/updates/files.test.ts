@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { accountsFile } from "../../../../common/accounts.ts";
 import type { Contribution } from "../../../../server/nodes/overlay/files/file-sources.ts";
-import { imageFiles, writeTree } from "../../../support/node-root.ts";
-import { until } from "../../../support/until.ts";
+import { imageFiles, writeTree } from "../../../support/nodes/node-root.ts";
+import { until } from "../../../support/general/until.ts";
 import { updateScene } from "./scene.ts";
 
 const current = { behind: false, rebootFor: [], errors: [] };

@@ -11,9 +11,9 @@ import { Updater } from "../../../../agent/updates/updater.ts";
 import { UpdateChannel } from "../../../../server/admin/node-api/update-channel.ts";
 import type { ClusterNode } from "../../../../server/state/model/node.ts";
 import { overlayArchive } from "../../../../server/nodes/overlay/files/overlay.ts";
-import { imageFiles, layRoot, writeTree } from "../../../support/node-root.ts";
-import { serveHead } from "../../../support/served-head.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { imageFiles, layRoot, writeTree } from "../../../support/nodes/node-root.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const load = { average: [0, 0, 0], runnable: 0, memoryAvailableBytes: 1, cpuBusy: 0 } as const;
 

@@ -3,8 +3,8 @@ import { readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { generateSshHostKey } from "../../../../server/nodes/overlay/files/ssh-host-key.ts";
-import { writeTree } from "../../../support/node-root.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { writeTree } from "../../../support/nodes/node-root.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { updateScene } from "./scene.ts";
 
 const dropIns = "/etc/ssh/sshd_config.d";

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import type { FileChange } from "../../../../agent/updates/install.ts";
 import { UnitActions } from "../../../../agent/updates/units.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("the SSH server is reloaded by the name that its unit has in the image", async (t) => {
   for (const [reload, file, expected] of [

@@ -5,7 +5,7 @@ import { lstatSync, mkdtempSync, readFileSync, readlinkSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
 import { type CpioEntry, newcArchive } from "../../../../server/base/lib/cpio.ts";
 import { readArchive } from "../../nodes/overlay/files/read-archive.ts";

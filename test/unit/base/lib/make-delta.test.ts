@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { applyDelta } from "../../../../common/delta.ts";
 import { DeltaCache } from "../../../../server/base/lib/delta-cache.ts";
 import { makeDelta } from "../../../../server/base/lib/make-delta.ts";
-import { seededBytes, seededRandom } from "../../../support/seed.ts";
+import { seededBytes, seededRandom } from "../../../support/general/seed.ts";
 
 test("a delta restores the content after any edits of text or binary data", async () => {
   const random = seededRandom();

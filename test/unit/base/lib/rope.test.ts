@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { leastSharedBytes, Rope } from "../../../../server/base/lib/rope.ts";
-import { seededBytes } from "../../../support/seed.ts";
+import { seededBytes } from "../../../support/general/seed.ts";
 
 const lengths = fc.array(fc.constantFrom(0, 1, 700, leastSharedBytes - 1, leastSharedBytes, 40_000));
 

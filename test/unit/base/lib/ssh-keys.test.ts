@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { authorizedKeyError, privateKeyError } from "../../../../server/base/lib/ssh-keys.ts";
 import { generateSshHostKey } from "../../../../server/nodes/overlay/files/ssh-host-key.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIO2F+WE/zjXh/GJPpI5B7UUSy/Kz3VaNm/qlEYSwHTmW";
 

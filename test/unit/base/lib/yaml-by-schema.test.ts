@@ -11,7 +11,7 @@ import { parseClusterYaml } from "../../../../server/state/inventory/file/cluste
 import { readCluster } from "../../../../server/state/inventory/file/read-cluster.ts";
 import { formatError } from "../../../../server/base/lib/errors.ts";
 import { withNodeCount } from "../../../../server/testbed/vagrant/more-nodes.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { headDirectory } from "../../cli/fake-head.ts";
 import { provision } from "../../cli/in-process.ts";
 

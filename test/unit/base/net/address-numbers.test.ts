@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { ipv6FromBytes } from "../../../../server/base/lib/ipv6.ts";
 import { Ipv6Numbers, ipv4Numbers, numbersFor } from "../../../../server/base/net/address-numbers.ts";
 import { parseIpv4, ipv4ToNumber } from "../../../../server/base/lib/ipv4.ts";

@@ -11,7 +11,7 @@ import {
   openDatagramPort,
 } from "../../../../server/base/net/datagram-port.ts";
 import { pinnedBytes } from "../../../../server/base/net/libc.ts";
-import { scaled } from "../../../support/time-limit.ts";
+import { scaled } from "../../../support/general/time-limit.ts";
 
 const localhost = "127.0.0.1" as Ipv4;
 const localhostNumber = ipv4ToNumber(localhost);

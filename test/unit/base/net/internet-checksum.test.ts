@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { addWords, checksumOf } from "../../../../server/base/net/internet-checksum.ts";
 
 test("the example of RFC 1071 section 3", () => {

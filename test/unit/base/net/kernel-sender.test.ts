@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
 import { KernelSender } from "../../../../server/base/net/kernel-sender.ts";
 import { MemoryFile } from "../../../../server/base/net/memory-file.ts";
-import { seededBytes } from "../../../support/seed.ts";
+import { seededBytes } from "../../../support/general/seed.ts";
 
 const content = seededBytes(20_000_000);
 

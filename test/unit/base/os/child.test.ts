@@ -8,8 +8,8 @@ import { type Child, children, readRecord, tailLog } from "../../../../server/ba
 import { readOrEmpty } from "../../../../server/base/os/files.ts";
 import { identify, isRunning, signalProcess } from "../../../../server/base/os/processes.ts";
 import type { Launch } from "../../../../server/base/os/program.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { until } from "../../../support/until.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { until } from "../../../support/general/until.ts";
 
 const patienceMs = 60_000;
 const idle = "echo up; while :; do sleep 1; done";

@@ -22,7 +22,7 @@ import {
   replaceWithAsync,
   rotateLog,
 } from "../../../../server/base/os/files.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 function oldFile(t: TestContext): { directory: string; file: string } {
   const directory = temporaryDirectory(t);

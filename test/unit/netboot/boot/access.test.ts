@@ -7,8 +7,8 @@ import { test, type TestContext } from "node:test";
 import { lostAfterMs } from "../../../../common/contract.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
 import type { BootEvent } from "../../../../server/state/model/boot-event.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
-import { pass } from "../../../support/passing-time.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { pass } from "../../../support/general/passing-time.ts";
 import { openTftp } from "./tftp-scene.ts";
 
 const mac = "52:54:00:00:00:01" as Mac;

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
 import { confinedSegments, openConfined } from "../../../../server/netboot/boot/confined-file.ts";
 

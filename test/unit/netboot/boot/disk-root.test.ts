@@ -6,10 +6,10 @@ import { rootDiskConfigFile } from "../../../../common/root-disk.ts";
 import { planBoot } from "../../../../server/netboot/boot/boot-plan.ts";
 import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
 import { rootDiskSource } from "../../../../server/nodes/overlay/root-disk-source.ts";
-import { writeImageVersions } from "../../../support/image-versions.ts";
-import { openInventory, testAuthor } from "../../../support/inventory.ts";
-import { editDatabase, offlineHead } from "../../../support/offline-head.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { writeImageVersions } from "../../../support/images/image-versions.ts";
+import { openInventory, testAuthor } from "../../../support/inventory/inventory.ts";
+import { editDatabase, offlineHead } from "../../../support/head/offline-head.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const [old, small, large] = ["20260101-00000000", "20260102-00000001", "20260103-00000002"];
 const gib = 1024 ** 3;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { makeGrubImages } from "../../../../server/netboot/boot/grub-image.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { grub, grubModuleDirectory } from "../../../../server/state/model/arch.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { join } from "node:path";
 
 test("GRUB images with HTTP are built reproducibly from the installed modules, with no leftover files", async (t) => {

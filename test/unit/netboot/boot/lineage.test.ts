@@ -4,7 +4,7 @@ import { kernelArguments } from "../../../../server/netboot/boot/boot-plan.ts";
 import { ScriptCache } from "../../../../server/netboot/boot/script-cache.ts";
 import { lineagesOf } from "../../../../server/state/model/lineage.ts";
 import type { Group } from "../../../../server/state/model/node.ts";
-import { directoryOf, nodeOf } from "../../../support/dhcp-scene.ts";
+import { directoryOf, nodeOf } from "../../../support/dhcp/dhcp-scene.ts";
 
 const groups: Record<string, Group> = {
   compute: { name: "compute", groups: ["rack1"], kernelArguments: ["compute"] },

@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
-import { until } from "../../../support/until.ts";
-import { deviceAliases, hardwareWith, modulesIn, wholeInitrd } from "../../../support/whole-initrd.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { until } from "../../../support/general/until.ts";
+import { deviceAliases, hardwareWith, modulesIn, wholeInitrd } from "../../../support/images/whole-initrd.ts";
 import { openTftp } from "./tftp-scene.ts";
 
 type Rack = Awaited<ReturnType<typeof openBootRack>>;

@@ -5,9 +5,9 @@ import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
 import type { Asker } from "../../../../server/netboot/boot/boot-script.ts";
 import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
-import { kernelBytes, openBootRack } from "../../../support/boot-rack.ts";
-import { serveHead } from "../../../support/served-head.ts";
-import { until } from "../../../support/until.ts";
+import { kernelBytes, openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
+import { until } from "../../../support/general/until.ts";
 
 const imagePath = "/images/debian-13/20260101-00000000/0";
 

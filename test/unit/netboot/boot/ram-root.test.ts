@@ -3,8 +3,8 @@ import { truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { imageFaults } from "../../../../server/netboot/boot/head-faults.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
-import { until } from "../../../support/until.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { until } from "../../../support/general/until.ts";
 
 const squashfs = Buffer.from("hsqs".repeat(5000));
 

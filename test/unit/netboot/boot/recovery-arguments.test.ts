@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kernelArguments } from "../../../../server/netboot/boot/boot-plan.ts";
-import { directoryOf, nodeOf } from "../../../support/dhcp-scene.ts";
+import { directoryOf, nodeOf } from "../../../support/dhcp/dhcp-scene.ts";
 
 function argumentsOf(rebootsByDefault: boolean, recovery: object = {}): string[] {
   const node = { ...nodeOf("n1", "10.77.0.5", []), settings: { recovery }, kernelArguments: ["panic=0"] };

@@ -7,8 +7,8 @@ import { secureBootFault, SignedLoaders } from "../../../../server/netboot/boot/
 import { offerSignedLoaders } from "../../../../server/nodes/image/adapt/signed-loaders.ts";
 import { loaderImage, placesOfLoader } from "../../../../server/state/model/arch.ts";
 import type { ImageVersion } from "../../../../server/state/model/image.ts";
-import { fakeSystem } from "../../../support/fake-system.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { fakeSystem } from "../../../support/images/fake-system.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { openTftp } from "./tftp-scene.ts";
 
 /** Returns a shim with the certificate of a new authority, and a kernel that ends with a PKCS #7 signature under that authority. */

@@ -2,7 +2,7 @@ import type { TestContext } from "node:test";
 import type { IpFamily } from "../../../../server/netboot/boot/boot-urls.ts";
 import { createTftpFiles } from "../../../../server/netboot/boot/tftp-files.ts";
 import type { BootEvent } from "../../../../server/state/model/boot-event.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
 
 /** Addresses that the boot rack accepts for n1. */
 export const clientAddresses = { ipv4: "127.0.0.1", ipv6: "fd77::1:5254:0:1" };

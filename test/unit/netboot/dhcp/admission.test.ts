@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { admissionFor, beginsExchange, type Load } from "../../../../server/netboot/dhcp/admission.ts";
 import { encode } from "../../../../server/netboot/dhcp/encode.ts";
-import { ask, goldenPacket, select } from "../../../support/dhcp-scene.ts";
+import { ask, goldenPacket, select } from "../../../support/dhcp/dhcp-scene.ts";
 
 const idle: Load = { queuedBytes: 0, queueBytes: 8_000_000, commitsBehind: false, commitsFull: false };
 

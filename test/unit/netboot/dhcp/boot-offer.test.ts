@@ -13,7 +13,7 @@ import {
   read,
   select,
   siteOf,
-} from "../../../support/dhcp-scene.ts";
+} from "../../../support/dhcp/dhcp-scene.ts";
 
 const any: Ask = { mac: "52:54:00:00:00:0a" };
 

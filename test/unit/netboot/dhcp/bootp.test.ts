@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { encode } from "../../../../server/netboot/dhcp/encode.ts";
 import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
 import type { DhcpSite } from "../../../../server/netboot/dhcp/site.ts";
@@ -15,8 +15,8 @@ import {
   nodeOf,
   ownNetwork,
   read,
-} from "../../../support/dhcp-scene.ts";
-import { ProxyScene } from "../../../support/proxy-scene.ts";
+} from "../../../support/dhcp/dhcp-scene.ts";
+import { ProxyScene } from "../../../support/dhcp/proxy-scene.ts";
 
 const anna: Ask = { mac: "52:54:00:00:00:0a" };
 

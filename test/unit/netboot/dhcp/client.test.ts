@@ -4,7 +4,7 @@ import { type DhcpRequest, readRequest } from "../../../../server/netboot/dhcp/c
 import { decode } from "../../../../server/netboot/dhcp/decode.ts";
 import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
 import type { DhcpPacket } from "../../../../server/netboot/dhcp/packet.ts";
-import { type Ask, ask, goldenPacket } from "../../../support/dhcp-scene.ts";
+import { type Ask, ask, goldenPacket } from "../../../support/dhcp/dhcp-scene.ts";
 
 function requestOf(packet: DhcpPacket): DhcpRequest {
   const reading = readRequest(packet);

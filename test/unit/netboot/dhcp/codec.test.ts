@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { decode } from "../../../../server/netboot/dhcp/decode.ts";
 import { encode, replyLimit } from "../../../../server/netboot/dhcp/encode.ts";
 import { option, optionOf, readOption } from "../../../../server/state/dhcp-options/option-table.ts";
@@ -10,7 +10,7 @@ import { printPacket } from "../../../../server/netboot/dhcp/print.ts";
 import { ByteWriter } from "../../../../server/base/lib/bytes.ts";
 import { DecodeError } from "../../../../server/base/lib/errors.ts";
 import { ipv4FromNumber } from "../../../../server/base/lib/ipv4.ts";
-import { ask, goldenPacket } from "../../../support/dhcp-scene.ts";
+import { ask, goldenPacket } from "../../../support/dhcp/dhcp-scene.ts";
 
 const goldenFolder = new URL("golden/", import.meta.url);
 const goldenNames = readdirSync(goldenFolder)

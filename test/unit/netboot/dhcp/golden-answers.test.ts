@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { decode } from "../../../../server/netboot/dhcp/decode.ts";
 import { bootRequest } from "../../../../server/netboot/dhcp/packet.ts";
 import { printPacket } from "../../../../server/netboot/dhcp/print.ts";
-import { Scene, brief, goldenPacket, ip, networkOf, ownNetwork } from "../../../support/dhcp-scene.ts";
-import { type ProxyOutcome, ProxyScene } from "../../../support/proxy-scene.ts";
+import { Scene, brief, goldenPacket, ip, networkOf, ownNetwork } from "../../../support/dhcp/dhcp-scene.ts";
+import { type ProxyOutcome, ProxyScene } from "../../../support/dhcp/proxy-scene.ts";
 
 /**
  * Compares the replies to each captured request with `golden/NAME.answers`. Each file has three replies: from the DHCP

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
 import {
   parseClientId,
@@ -22,8 +22,8 @@ import {
   read,
   renew,
   select,
-} from "../../../support/dhcp-scene.ts";
-import { ProxyScene } from "../../../support/proxy-scene.ts";
+} from "../../../support/dhcp/dhcp-scene.ts";
+import { ProxyScene } from "../../../support/dhcp/proxy-scene.ts";
 
 const stranger: Ask = { mac: "52:54:00:00:00:99" };
 const uuidOne = "4c4c4544-0042-3510-8054-b7c04f4e3732" as Uuid;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DhcpSite } from "../../../../server/netboot/dhcp/site.ts";
 import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
-import { nodeOf, read, Scene, select } from "../../../support/dhcp-scene.ts";
+import { nodeOf, read, Scene, select } from "../../../support/dhcp/dhcp-scene.ts";
 
 const mac = "52:54:00:00:00:0a";
 

@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { AddressQueue } from "../../../../server/netboot/dhcp/address-queue.ts";
 import { LeaseTable, type PoolPlace } from "../../../../server/netboot/dhcp/leases.ts";
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../../../server/base/lib/ipv4.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
 import type { Lease } from "../../../../server/state/model/node.ts";
-import { ip, mac } from "../../../support/dhcp-scene.ts";
+import { ip, mac } from "../../../support/dhcp/dhcp-scene.ts";
 
 const pool = { from: ip("10.77.0.200"), to: ip("10.77.0.203") };
 const network = placeOf(pool);

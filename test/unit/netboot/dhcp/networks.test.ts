@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
 import { formatSubnet, type Ipv4, subnetContains } from "../../../../server/base/lib/ipv4.ts";
 import { poolOf } from "../../../../server/state/model/network.ts";
@@ -17,7 +17,7 @@ import {
   read,
   renew,
   select,
-} from "../../../support/dhcp-scene.ts";
+} from "../../../support/dhcp/dhcp-scene.ts";
 import { linkText } from "../../../../server/netboot/dhcp/link.ts";
 import { exhaustedLinks } from "../../../../server/netboot/dhcp/ownership.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { resolverOf, settingsOf } from "../../../../server/netboot/dhcp/option-settings.ts";
 import { readOptionText } from "../../../../server/state/dhcp-options/option-text.ts";
 import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
@@ -19,7 +19,7 @@ import {
   read,
   select,
   siteOf,
-} from "../../../support/dhcp-scene.ts";
+} from "../../../support/dhcp/dhcp-scene.ts";
 
 const anna: Ask = { mac: "52:54:00:00:00:0a" };
 

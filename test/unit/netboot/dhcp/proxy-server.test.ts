@@ -12,7 +12,7 @@ import {
 import { type Log, silentLog } from "../../../../server/base/lib/log.ts";
 import type { BootEvent } from "../../../../server/state/model/boot-event.ts";
 import type { ClusterNode } from "../../../../server/state/model/node.ts";
-import { ask, directoryOf, goldenPacket, ip, nodeOf, siteOf } from "../../../support/dhcp-scene.ts";
+import { ask, directoryOf, goldenPacket, ip, nodeOf, siteOf } from "../../../support/dhcp/dhcp-scene.ts";
 
 type Receive = (bytes: Uint8Array, from: Sender) => void;
 type Sent = { packet: DhcpPacket; port: number; address: string };

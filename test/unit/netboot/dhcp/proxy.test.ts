@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
 import { messageTypeNames } from "../../../../server/state/dhcp-options/option-values.ts";
 import type { DhcpPacket } from "../../../../server/netboot/dhcp/packet.ts";
@@ -16,8 +16,8 @@ import {
   read,
   renew,
   select,
-} from "../../../support/dhcp-scene.ts";
-import { type ProxyOutcome, ProxyScene } from "../../../support/proxy-scene.ts";
+} from "../../../support/dhcp/dhcp-scene.ts";
+import { type ProxyOutcome, ProxyScene } from "../../../support/dhcp/proxy-scene.ts";
 
 const other = ip("10.77.0.254");
 const any: Ask = { mac: "52:54:00:00:00:0a" };

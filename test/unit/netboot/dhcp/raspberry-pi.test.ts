@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isRaspberryPi } from "../../../../server/netboot/dhcp/raspberry-pi.ts";
-import { Scene, ask, brief, mac, nodeOf } from "../../../support/dhcp-scene.ts";
+import { Scene, ask, brief, mac, nodeOf } from "../../../support/dhcp/dhcp-scene.ts";
 import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
 
 const maker = mac("dc:a6:32:01:02:03");

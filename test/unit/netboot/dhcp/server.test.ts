@@ -26,8 +26,8 @@ import {
   renew,
   select,
   siteOf,
-} from "../../../support/dhcp-scene.ts";
-import { settableClock } from "../../../support/settable-clock.ts";
+} from "../../../support/dhcp/dhcp-scene.ts";
+import { settableClock } from "../../../support/general/settable-clock.ts";
 
 const anna = { mac: "52:54:00:00:00:0a" };
 const bert = { mac: "52:54:00:00:00:0b" };

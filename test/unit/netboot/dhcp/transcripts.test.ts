@@ -14,7 +14,7 @@ import {
   read,
   renew,
   select,
-} from "../../../support/dhcp-scene.ts";
+} from "../../../support/dhcp/dhcp-scene.ts";
 
 const anna: Ask = { mac: "52:54:00:00:00:0a" };
 const bert: Ask = { mac: "52:54:00:00:00:0b" };

@@ -5,7 +5,7 @@ import { decode } from "../../../../server/netboot/dhcp/decode.ts";
 import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
 import type { DhcpPacket } from "../../../../server/netboot/dhcp/packet.ts";
 import { loaderKinds, processorOf } from "../../../../server/state/model/arch.ts";
-import { goldenPacket, Scene } from "../../../support/dhcp-scene.ts";
+import { goldenPacket, Scene } from "../../../support/dhcp/dhcp-scene.ts";
 
 // The last packet is from U-Boot 2025.01, which writes the architecture type in its vendor class in hexadecimal. The
 // others are from U-Boot 2023.01.

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { readRequest6 } from "../../../../server/netboot/dhcp6/client.ts";
 import { decode6, decodeOptions6, encode6, encodeOptions6 } from "../../../../server/netboot/dhcp6/codec.ts";
 import {

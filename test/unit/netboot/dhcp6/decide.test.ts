@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { addressFor } from "../../../../server/netboot/dhcp6/addresses.ts";
 import { answerSolicitation } from "../../../../server/netboot/dhcp6/router-discovery.ts";
 import { type Message6, optionCodes } from "../../../../server/netboot/dhcp6/packet.ts";
 import { type Ipv6, ipv6ToBytes, prefixOf } from "../../../../server/base/lib/ipv6.ts";
 import { macFromBytes, type Mac } from "../../../../server/base/lib/mac.ts";
-import { directoryOf, nodeOf } from "../../../support/dhcp-scene.ts";
+import { directoryOf, nodeOf } from "../../../support/dhcp/dhcp-scene.ts";
 import {
   association,
   bootUrl,

@@ -10,7 +10,7 @@ import {
   type Uuid,
 } from "../../../../server/state/model/machine-identity.ts";
 import type { ClusterNode } from "../../../../server/state/model/node.ts";
-import { nodeOf } from "../../../support/dhcp-scene.ts";
+import { nodeOf } from "../../../support/dhcp/dhcp-scene.ts";
 import { association, bootUrl, brief6, firmware, granted, ipxe, message6, Scene6 } from "./scene.ts";
 
 const uuid = "4c4c4544-0042-3510-8054-b7c04f4e3731" as Uuid;

@@ -18,7 +18,7 @@ import { type Ipv6, prefixOf } from "../../../../server/base/lib/ipv6.ts";
 import { hyphenated, macToBytes, type Mac } from "../../../../server/base/lib/mac.ts";
 import type { ClusterNode } from "../../../../server/state/model/node.ts";
 import { UuidSightings } from "../../../../server/state/model/uuid-sightings.ts";
-import { directoryOf } from "../../../support/dhcp-scene.ts";
+import { directoryOf } from "../../../support/dhcp/dhcp-scene.ts";
 
 export const headDuid = linkLayerDuid(Uint8Array.of(2, 0, 0, 0, 0, 1));
 export const clientMac = "52:54:00:12:34:56" as Mac;

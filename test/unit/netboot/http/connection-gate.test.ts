@@ -5,8 +5,8 @@ import { test, type TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { tunnelTarget } from "../../../../common/head-tls.ts";
 import { RequestPacer } from "../../../../server/netboot/http/request-pacer.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const limit = 40;
 const loader = "GET /boot/52-54-00-00-00-01/loader/snponly.efi";

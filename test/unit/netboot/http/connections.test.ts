@@ -7,10 +7,10 @@ import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { kernelBytes, openBootRack } from "../../../support/boot-rack.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { seededBytes } from "../../../support/seed.ts";
-import { scaled } from "../../../support/time-limit.ts";
+import { kernelBytes, openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { seededBytes } from "../../../support/general/seed.ts";
+import { scaled } from "../../../support/general/time-limit.ts";
 
 type Options = NonNullable<Parameters<typeof openBootRack>[2]>;
 

@@ -13,9 +13,9 @@ import { tunnelTarget } from "../../../../common/head-tls.ts";
 import type { NextBoot } from "../../../../common/next-boot.ts";
 import { serveTunnels } from "../../../../server/admin/node-api/tls-tunnel.ts";
 import { changedRules } from "../../../../server/state/model/job-rules.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
-import { settableClock } from "../../../support/settable-clock.ts";
-import { timeLimit } from "../../../support/time-limit.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { settableClock } from "../../../support/general/settable-clock.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
 
 const report = {
   uptimeSeconds: 5,

@@ -4,9 +4,9 @@ import { nfsAccessChecks } from "../../../../server/admin/doctor/nfs-checks.ts";
 import { formatSubnet, ipv4FromNumber, ipv4ToNumber } from "../../../../server/base/lib/ipv4.ts";
 import { coveringSubnets, trackClients } from "../../../../server/netboot/nfs/clients.ts";
 import { isOwnFileSystem } from "../../../../server/netboot/nfs/mounts.ts";
-import { fc } from "../../../support/fast-check.ts";
-import { configIn } from "../../../support/head-config.ts";
-import { FakeNodes } from "../../../support/nfs-nodes.ts";
+import { fc } from "../../../support/general/fast-check.ts";
+import { configIn } from "../../../support/head/head-config.ts";
+import { FakeNodes } from "../../../support/nfs/nfs-nodes.ts";
 
 test("the covering subnets contain exactly the given addresses", () => {
   fc.assert(

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { AppError, errorLocation } from "../../../../server/base/lib/errors.ts";
 import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
 import { exportFaults, exportsOf, rootMount, sharedMount } from "../../../../server/netboot/nfs/exports.ts";

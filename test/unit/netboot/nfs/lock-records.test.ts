@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { recorderProcesses } from "../../../../server/netboot/nfs/lock-records.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { until } from "../../../support/until.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { until } from "../../../support/general/until.ts";
 
 test("an nfsdcld that has exited does not count, although its parent has not collected it", async (t) => {
   const program = join(temporaryDirectory(t), "nfsdcld");

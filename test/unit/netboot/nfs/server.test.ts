@@ -5,8 +5,8 @@ import { test } from "node:test";
 import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { createNfsServer } from "../../../../server/netboot/nfs/server.ts";
-import { FakeNodes } from "../../../support/nfs-nodes.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { FakeNodes } from "../../../support/nfs/nfs-nodes.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("a head without an NFS server takes away the exports that its kernel's server left at a power cut, and nobody else's", async (t) => {
   const directory = temporaryDirectory(t);

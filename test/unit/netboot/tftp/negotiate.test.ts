@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { decode, encode } from "../../../../server/netboot/tftp/codec.ts";
 import { type Agreement, negotiate } from "../../../../server/netboot/tftp/negotiate.ts";
 import { goldenPacket } from "./golden-packets.ts";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, after, test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { openConfined } from "../../../../server/netboot/boot/confined-file.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
 import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
@@ -17,7 +17,7 @@ import {
   createTftpServer,
 } from "../../../../server/netboot/tftp/server.ts";
 import type { Fetch } from "../../../../server/netboot/tftp/transfers.ts";
-import { timeLimit } from "../../../support/time-limit.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
 import { goldenPacket } from "./golden-packets.ts";
 import { RawClient } from "./raw-client.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { type Sleeper, TimerWheel } from "../../../../server/netboot/tftp/timer-wheel.ts";
 
 const turnMs = 5;

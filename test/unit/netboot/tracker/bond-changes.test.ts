@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BondReport } from "../../../../common/contract.ts";
 import { bondChanges, bondTrouble, linkProblems } from "../../../../server/netboot/tracker/bond-changes.ts";
-import { linkTroubles } from "../../../support/problem-texts.ts";
+import { linkTroubles } from "../../../support/nodes/problem-texts.ts";
 
 function bond(active: string | undefined, down: readonly string[] = [], failovers = 0): BondReport {
   const ports = ["zn1", "zn2", "zn3"].map((name) => ({ name, up: !down.includes(name), failures: 0 }));

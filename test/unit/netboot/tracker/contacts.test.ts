@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Contact } from "../../../../server/state/model/contact.ts";
 import { contactText } from "../../../../server/netboot/tracker/contact-text.ts";
 import { Contacts } from "../../../../server/netboot/tracker/contacts.ts";
-import { directoryOf, mac, nodeOf } from "../../../support/dhcp-scene.ts";
+import { directoryOf, mac, nodeOf } from "../../../support/dhcp/dhcp-scene.ts";
 
 const node = nodeOf("n1", "10.77.0.11", ["52:54:00:00:00:01"]);
 

@@ -5,8 +5,8 @@ import { silentLog } from "../../../../server/base/lib/log.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
 import type { BootEvent } from "../../../../server/state/model/boot-event.ts";
 import { Tracker } from "../../../../server/netboot/tracker/tracker.ts";
-import { openInventory } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openInventory } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const unknownMachineLimits = { most: 50, newcomers: { burst: 100, perSecond: 10 } };
 

@@ -5,8 +5,8 @@ import { IncidentQueue } from "../../../../agent/incidents/queue.ts";
 import type { IncidentReport } from "../../../../common/incidents.ts";
 import type { BootEvent } from "../../../../server/state/model/boot-event.ts";
 import { incidentFacts } from "../../../../server/netboot/tracker/incident-findings.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const panicRecord = "0,712,61234567,-;Kernel panic - not syncing: sysrq triggered crash\n";
 const panicText = "sysrq triggered crash (from netconsole, not authenticated)";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { HeardOrder, longestListenedMs } from "../../../../server/netboot/tracker/last-seen.ts";
 
 const step = fc.oneof(

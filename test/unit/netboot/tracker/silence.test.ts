@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { lostAfterMs } from "../../../../common/contract.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
@@ -10,7 +10,7 @@ import type { ClusterNode } from "../../../../server/state/model/node.ts";
 import type { Phase } from "../../../../server/state/model/phase.ts";
 import { longestListenedMs } from "../../../../server/netboot/tracker/last-seen.ts";
 import { Tracker, type TrackerStore } from "../../../../server/netboot/tracker/tracker.ts";
-import { pass } from "../../../support/passing-time.ts";
+import { pass } from "../../../support/general/passing-time.ts";
 
 const load = {
   uptimeSeconds: 5,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ArrayReport } from "../../../../common/contract.ts";
 import { storageWord } from "../../../../server/state/model/storage-word.ts";
-import { storageFindings } from "../../../support/problem-texts.ts";
+import { storageFindings } from "../../../support/nodes/problem-texts.ts";
 import { storageChanges } from "../../../../server/netboot/tracker/storage-changes.ts";
 
 const safe: ArrayReport = {

@@ -7,9 +7,9 @@ import type { Mac } from "../../../../server/base/lib/mac.ts";
 import type { BootEvent } from "../../../../server/state/model/boot-event.ts";
 import type { ClusterNode } from "../../../../server/state/model/node.ts";
 import { Tracker, type TrackerStore } from "../../../../server/netboot/tracker/tracker.ts";
-import { openInventory } from "../../../support/inventory.ts";
-import { pass } from "../../../support/passing-time.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openInventory } from "../../../support/inventory/inventory.ts";
+import { pass } from "../../../support/general/passing-time.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import type { TestContext } from "node:test";
 
 const mac = "52:54:00:00:00:01" as Mac;

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { ForwarderWatch } from "../../../../server/network-services/dns/forwarder-watch.ts";
 import { ForwarderRecordStore } from "../../../../server/state/store/forwarder-records.ts";
-import { serveHead } from "../../../support/served-head.ts";
-import { until } from "../../../support/until.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
+import { until } from "../../../support/general/until.ts";
 
 test("the head stores the names that a forwarder has resolved, and probes with them after a restart", async (t) => {
   const { core } = await serveHead(t);

@@ -12,8 +12,8 @@ import {
 import { ForwarderHealth } from "../../../../server/network-services/dns/forwarder-health.ts";
 import { forwarderProblems } from "../../../../server/network-services/dns/forwarder-problems.ts";
 import { Counters } from "../../../../server/base/lib/counters.ts";
-import { dnsQuery } from "../../../support/dns-scene.ts";
-import { until } from "../../../support/until.ts";
+import { dnsQuery } from "../../../support/network/dns-scene.ts";
+import { until } from "../../../support/general/until.ts";
 
 type Behavior = (query: dnsPacket.Packet) => dnsPacket.Packet[];
 

@@ -14,8 +14,8 @@ import {
   dnsScene,
   servedClient,
   withEdns,
-} from "../../../support/dns-scene.ts";
-import { until } from "../../../support/until.ts";
+} from "../../../support/network/dns-scene.ts";
+import { until } from "../../../support/general/until.ts";
 
 type Response = dnsPacket.DecodedPacket & { rcode: string };
 

@@ -6,7 +6,7 @@ import {
   parseJournalLine,
   type ReceivedEntry,
 } from "../../../../server/network-services/logs/journal-json.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 const [firstBoot, secondBoot] = ["a".repeat(32), "b".repeat(32)];
 

@@ -5,8 +5,8 @@ import { splitLeaseStore } from "../../../../server/network-services/management/
 import { checkConfig } from "../../../../server/state/config/check.ts";
 import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
 import { LeaseLog } from "../../../../server/state/store/leases/lease-log.ts";
-import { ask, networkOf, Scene, select } from "../../../support/dhcp-scene.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { ask, networkOf, Scene, select } from "../../../support/dhcp/dhcp-scene.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const subnet = { base: "10.16.0.0", bits: 24 };
 

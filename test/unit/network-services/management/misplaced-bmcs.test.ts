@@ -4,7 +4,7 @@ import type { Mac } from "../../../../server/base/lib/mac.ts";
 import { managementChecks } from "../../../../server/network-services/management/doctor.ts";
 import type { Contact } from "../../../../server/state/model/contact.ts";
 import type { StatusResponse } from "../../../../server/state/model/responses/head.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 test("a node's BMC on the nodes' network is reported until it appears on the management network", async (t) => {
   const { core, run } = await serveHead(

@@ -7,7 +7,7 @@ import {
   nothingAdded,
   type User,
 } from "../../../../common/accounts.ts";
-import { imageFiles } from "../../../support/node-root.ts";
+import { imageFiles } from "../../../support/nodes/node-root.ts";
 
 const image = {
   passwd: imageFiles["/etc/passwd"],

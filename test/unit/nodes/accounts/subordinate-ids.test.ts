@@ -8,8 +8,8 @@ import {
   parseIdRanges,
   type SubordinateIdFile,
 } from "../../../../server/state/model/subordinate-ids.ts";
-import { writeTree } from "../../../support/node-root.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { writeTree } from "../../../support/nodes/node-root.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const user = (name: string, uid: number) => ({ name, uid, gid: 100, gecos: "", home: "/", shell: "/bin/sh" });
 const accounts = {

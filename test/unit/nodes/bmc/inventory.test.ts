@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import type { BmcInventoryResponse } from "../../../../server/state/model/responses/bmc.ts";
 import type { RackCheck } from "../../../../server/state/model/responses/rack-check.ts";
-import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
-import { RedfishMock, refusal } from "../../../support/redfish-mock.ts";
-import { RedfishResources } from "../../../support/redfish-resources.ts";
+import { hardwareWith, healthScene } from "../../../support/nodes/health-scene.ts";
+import { RedfishMock, refusal } from "../../../support/hardware/redfish-mock.ts";
+import { RedfishResources } from "../../../support/hardware/redfish-resources.ts";
 import { provisionOrThrow } from "../../cli/in-process.ts";
 import { headWith } from "../power/power-fixture.ts";
-import { until } from "../../../support/until.ts";
+import { until } from "../../../support/general/until.ts";
 
 const day = 86_400;
 

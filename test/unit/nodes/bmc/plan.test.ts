@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { generateBmcPassword } from "../../../../server/nodes/bmc/password.ts";
 import type { BmcSetupResponse } from "../../../../server/state/model/responses/bmc.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 test("passwords differ, and pass the vendors' rules", () => {
   const passwords = Array.from({ length: 200 }, generateBmcPassword);

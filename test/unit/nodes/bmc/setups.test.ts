@@ -4,9 +4,9 @@ import type { BmcTask } from "../../../../common/tasks.ts";
 import { systemClock } from "../../../../server/base/lib/clock.ts";
 import type { FindResponder } from "../../../../server/nodes/bmc/responder.ts";
 import { BmcSetups } from "../../../../server/nodes/bmc/setups.ts";
-import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
-import { RedfishMock, refusal, selfSigned } from "../../../support/redfish-mock.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { hardwareWith, healthScene } from "../../../support/nodes/health-scene.ts";
+import { RedfishMock, refusal, selfSigned } from "../../../support/hardware/redfish-mock.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 const accounts = "/redfish/v1/AccountService/Accounts";
 

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { createTftpFiles } from "../../../../server/netboot/boot/tftp-files.ts";
 import { ownSystemRefusal } from "../../../../server/nodes/power/own-system.ts";
 import { programFormat } from "../../../../server/state/model/program-format.ts";
-import { recoveryScene } from "../../../support/recovery-scene.ts";
+import { recoveryScene } from "../../../support/nodes/recovery-scene.ts";
 import { bootOnceScene, programBytes, urlIn } from "./scene.ts";
 
 const normalBoot = /is booting debian-13/;

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { firmwareObstacle, programFormat } from "../../../../server/state/model/program-format.ts";
-import { offlineHead } from "../../../support/offline-head.ts";
+import { offlineHead } from "../../../support/head/offline-head.ts";
 import { bootOnceScene, programBytes } from "./scene.ts";
 
 test("a dry run shows the rendered texts, and neither it nor bad input changes anything", async (t) => {

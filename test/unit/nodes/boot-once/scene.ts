@@ -8,8 +8,8 @@ import type { TestContext } from "node:test";
 import { defaultNodeFacingLimits, nodeFacing } from "../../../../server/admin/node-api/node-app.ts";
 import { systemClock } from "../../../../server/base/lib/clock.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
-import { serveHead } from "../../../support/served-head.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 /** Returns the headers of an x86 kernel, an EFI program for the PE machine type `efi`, or both. */
 export function programBytes({ linux = true, efi = 0x8664, isSigned = false } = {}): Buffer {

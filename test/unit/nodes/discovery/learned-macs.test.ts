@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { discoveryScene, macOf } from "../../../support/discovery-scene.ts";
-import { healthScene } from "../../../support/health-scene.ts";
+import { discoveryScene, macOf } from "../../../support/inventory/discovery-scene.ts";
+import { healthScene } from "../../../support/nodes/health-scene.ts";
 
 /** Returns a head whose nodes n1 and n2 have learned the machines 1 and 2 in change 2. */
 async function learnedScene(t: TestContext) {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { macTableOf } from "../../../../server/nodes/discovery/mac-table.ts";
 import { portFinder } from "../../../../server/nodes/discovery/switch-table.ts";
 import { snmprecOf } from "../../../../server/nodes/discovery/walk.ts";
-import { replaySwitch } from "../../../support/snmprec.ts";
+import { replaySwitch } from "../../../support/hardware/snmprec.ts";
 
 type Device = {
   /** The name and the ifType of each interface, by its index. The default type is Ethernet. */

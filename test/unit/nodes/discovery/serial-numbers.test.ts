@@ -7,8 +7,8 @@ import { unknownMachineChecks } from "../../../../server/netboot/boot/doctor.ts"
 import { parseConfig } from "../../../../server/state/config/load.ts";
 import { readSerial } from "../../../../server/state/model/serial-number.ts";
 import { awaitsSerial } from "../../../../server/state/model/unknown-machines.ts";
-import { discoveryScene, macOf } from "../../../support/discovery-scene.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { discoveryScene, macOf } from "../../../support/inventory/discovery-scene.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const uuid = "4c4c4544-0000-1000-8000-000000000001";
 

@@ -3,9 +3,9 @@ import { type TestContext, test } from "node:test";
 import { decodeClaim, decodeOwner, encodeClaim, encodeOwner } from "../../../../agent/storage/claim.ts";
 import type { StorageConfig } from "../../../../common/contract.ts";
 import { DiskOwners } from "../../../../server/state/store/disk-owners.ts";
-import { macOf } from "../../../support/discovery-scene.ts";
-import { healthScene } from "../../../support/health-scene.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { macOf } from "../../../support/inventory/discovery-scene.ts";
+import { healthScene } from "../../../support/nodes/health-scene.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 type Disk = { serial: string; making: Uint8Array; made: Uint8Array; owner: Uint8Array };
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isUnready } from "../../../../server/netboot/tracker/readiness.ts";
-import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { hardwareWith, healthScene } from "../../../support/nodes/health-scene.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 import { hiddenFields, serveDashboard } from "../../admin/dashboard/dashboard-fixture.ts";
 
 test("the commands and the dashboard show GPUs and the reason for a drain, and both accept the change", async (t) => {

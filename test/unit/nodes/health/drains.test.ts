@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import type { NodeProblem, StorageReport } from "../../../../common/contract.ts";
-import { linkTroubles } from "../../../support/problem-texts.ts";
+import { linkTroubles } from "../../../support/nodes/problem-texts.ts";
 import { healthWarnings } from "../../../../server/nodes/health/doctor.ts";
 import { openCore } from "../../../../server/wiring/core.ts";
 import { alarmLimits } from "../../../../server/nodes/health/alarms.ts";
 import { clockHeartbeats } from "../../../../server/nodes/health/clocks.ts";
 import { confirmMs } from "../../../../server/nodes/health/failures.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
-import { configIn } from "../../../support/head-config.ts";
-import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
-import { inventoryCommands, testAuthor } from "../../../support/inventory.ts";
-import { settableClock } from "../../../support/settable-clock.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { configIn } from "../../../support/head/head-config.ts";
+import { hardwareWith, healthScene } from "../../../support/nodes/health-scene.ts";
+import { inventoryCommands, testAuthor } from "../../../support/inventory/inventory.ts";
+import { settableClock } from "../../../support/general/settable-clock.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const names = ["n1", "n2", "n3", "n4", "n5"];
 const fans: NodeProblem = { kind: "check", subject: "fans", message: "stopped (exit status 1)" };

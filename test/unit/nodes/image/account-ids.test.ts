@@ -4,10 +4,10 @@ import { accountsOf, keepIds, planMoves, unappliedIds } from "../../../../server
 import { chosenIds } from "../../../../server/nodes/image/chosen-ids.ts";
 import { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
 import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
-import { emptyTree } from "../../../support/fake-system.ts";
-import { fc } from "../../../support/fast-check.ts";
-import { addVersion } from "../../../support/image-versions.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { emptyTree } from "../../../support/images/fake-system.ts";
+import { fc } from "../../../support/general/fast-check.ts";
+import { addVersion } from "../../../support/images/image-versions.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const ids = fc
   .tuple(

@@ -10,9 +10,9 @@ import {
 import { writeDeriveInputs } from "../../../../server/nodes/image/edit/derive-inputs.ts";
 import { readPackageHeader } from "../../../../server/nodes/image/edit/package-header.ts";
 import { resolveRecipe } from "../../../../server/nodes/image/recipe.ts";
-import { buildPackage } from "../../../support/apt-repository.ts";
-import { addVersion } from "../../../support/image-versions.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { buildPackage } from "../../../support/images/apt-repository.ts";
+import { addVersion } from "../../../support/images/image-versions.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { provision } from "../../cli/in-process.ts";
 
 /** rpmbuild has made this package, which has no files. */

@@ -5,8 +5,8 @@ import { test, type TestContext } from "node:test";
 import { moveTag } from "../../../../server/nodes/image/tags.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
 import { hostArchitecture, imageArchitectures } from "../../../../server/state/model/image-architecture.ts";
-import { writeImageVersions } from "../../../support/image-versions.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { writeImageVersions } from "../../../support/images/image-versions.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 const [x0, x1, x2] = ["20260101-00000000", "20260102-11111111", "20260103-22222222"];
 const [a0, a1, a2] = ["20260101-aaaaaaaa", "20260102-bbbbbbbb", "20260103-cccccccc"];

@@ -15,7 +15,7 @@ import { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
 import { commonInitrdPlace } from "../../../../server/nodes/image/initrd/initrd.ts";
 import { packSquashfs } from "../../../../server/nodes/image/squashfs/pack.ts";
 import { commonImageFiles } from "../../../../server/paths.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const emptyTree = (t: TestContext): Tree => new Tree(temporaryDirectory(t));
 /** Returns the start of an ELF header for x86-64, followed by `text`. */

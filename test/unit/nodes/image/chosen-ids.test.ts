@@ -5,9 +5,9 @@ import { chosenIds, editedIds } from "../../../../server/nodes/image/chosen-ids.
 import { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
 import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
 import { hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
-import { emptyTree } from "../../../support/fake-system.ts";
-import { addVersion } from "../../../support/image-versions.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { emptyTree } from "../../../support/images/fake-system.ts";
+import { addVersion } from "../../../support/images/image-versions.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 type Users = Record<string, number>;
 

@@ -8,7 +8,7 @@ import {
   readDefinition,
   readDefinitionText,
 } from "../../../../server/nodes/image/definition.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const good = `name: tiny
 suite: trixie

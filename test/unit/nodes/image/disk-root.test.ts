@@ -6,7 +6,7 @@ import { execa } from "execa";
 import { claimOffset, encodeClaim, madeOffset } from "../../../../agent/storage/claim.ts";
 import { contentUuid } from "../../../../agent/storage/marks.ts";
 import { rootCopyDirectory, rootDiskMount } from "../../../../common/root-disk.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const script = join(import.meta.dirname, "../../../../images/common/dracut/96provision/disk-root.sh");
 const [mark, generation, hash] = ["ab".repeat(32), "0123456789abcdef", "cd".repeat(32)];

@@ -3,8 +3,8 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { resolveInside } from "../../../../server/nodes/image/foreign-tree.ts";
-import { emptyTree, fakeSystem } from "../../../support/fake-system.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { emptyTree, fakeSystem } from "../../../support/images/fake-system.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("paths are resolved as if the tree were the root directory", (t) => {
   const tree = fakeSystem(t);

@@ -17,8 +17,8 @@ import { isImageFile } from "../../../../server/nodes/image/transfer/image-file.
 import { type FileImport, importFile } from "../../../../server/nodes/image/transfer/import-file.ts";
 import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
 import { hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
-import { writeImageVersions } from "../../../support/image-versions.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { writeImageVersions } from "../../../support/images/image-versions.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { provision } from "../../cli/in-process.ts";
 
 const version = "20260101-aaaaaaaa.2";

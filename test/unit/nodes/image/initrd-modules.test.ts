@@ -14,7 +14,7 @@ import {
   readModuleIndex,
   withDependencies,
 } from "../../../../server/nodes/image/initrd/module-index.ts";
-import { fakeSystem, kernelHeader, kernelVersion, modules } from "../../../support/fake-system.ts";
+import { fakeSystem, kernelHeader, kernelVersion, modules } from "../../../support/images/fake-system.ts";
 
 test("the initrd gets NIC drivers with all that they load, also a vendor's, but no switch drivers", (t) => {
   const tree = fakeSystem(t);

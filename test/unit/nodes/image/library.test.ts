@@ -7,8 +7,8 @@ import { moveTag } from "../../../../server/nodes/image/tags.ts";
 import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
 import type { ImageUsers } from "../../../../server/state/model/image.ts";
-import { writeImageVersions } from "../../../support/image-versions.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { writeImageVersions } from "../../../support/images/image-versions.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const versions = ["20260101-aaaaaaaa", "20260102-bbbbbbbb", "20260103-cccccccc", "20260104-dddddddd"];
 const [a = "", b = "", c = "", d = ""] = versions;

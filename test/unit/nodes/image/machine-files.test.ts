@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { test } from "node:test";
 import { remainingSecrets, removeMachineFiles } from "../../../../server/nodes/image/adapt/machine-files.ts";
-import { emptyTree } from "../../../support/fake-system.ts";
+import { emptyTree } from "../../../support/images/fake-system.ts";
 
 const key = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
 

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { publishVersion } from "../../../../server/nodes/image/finish.ts";
 import { collectable } from "../../../../server/nodes/image/retention.ts";
 import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
-import { writeImageVersions } from "../../../support/image-versions.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { writeImageVersions } from "../../../support/images/image-versions.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("the last build is the newest version and is kept, even if the clock was set back before it", (t) => {
   const [store, released] = [temporaryDirectory(t), "20260101-00000001"];

@@ -8,7 +8,7 @@ import { isPackageName } from "../../../../server/nodes/image/edit/package-names
 import { packageFormatOf, packageManagerOf } from "../../../../server/nodes/image/packages.ts";
 import { createEditProgressReader } from "../../../../server/nodes/image/progress.ts";
 import { AppError, errorLocation } from "../../../../server/base/lib/errors.ts";
-import { emptyFiles, osRelease, temporaryTree } from "../../../support/image-trees.ts";
+import { emptyFiles, osRelease, temporaryTree } from "../../../support/images/image-trees.ts";
 
 const dpkg = {
   "var/lib/dpkg/status": "Package: bash\nStatus: install ok installed\nVersion: 5\n",

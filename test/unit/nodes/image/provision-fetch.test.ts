@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { execa } from "execa";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const script = join(import.meta.dirname, "../../../../images/common/dracut/96provision/provision-fetch.sh");
 const content = Buffer.from(Array.from({ length: 300_000 }, (_, index) => (index * 7) % 251));

@@ -13,7 +13,7 @@ import {
   type ImageArchitecture,
 } from "../../../../server/state/model/image-architecture.ts";
 import { imageDefinitions } from "../../../../server/paths.ts";
-import { writeFiles } from "../../../support/apt-repository.ts";
+import { writeFiles } from "../../../support/images/apt-repository.ts";
 
 let directory = "";
 beforeEach(() => {

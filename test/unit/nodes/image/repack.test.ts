@@ -12,9 +12,9 @@ import { onlyKernel } from "../../../../server/nodes/image/initrd/kernel.ts";
 import { createRootFile, readRootFile } from "../../../../server/nodes/image/root-file.ts";
 import { sealTree } from "../../../../server/nodes/image/tree.ts";
 import { findDamage } from "../../../../server/nodes/image/verity.ts";
-import { fakeSystem, modules } from "../../../support/fake-system.ts";
-import { flipByte } from "../../../support/root-file.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { fakeSystem, modules } from "../../../support/images/fake-system.ts";
+import { flipByte } from "../../../support/nfs/root-file.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 /** Returns bytes that cannot be compressed, so that a squashfs has them as they are. */
 const noise = (seed: string, outputLength: number): Buffer =>

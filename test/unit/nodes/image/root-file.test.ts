@@ -9,9 +9,9 @@ import { onlyKernel } from "../../../../server/nodes/image/initrd/kernel.ts";
 import { createRootFile } from "../../../../server/nodes/image/root-file.ts";
 import { findDamage } from "../../../../server/nodes/image/verity.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
-import { fakeSystem } from "../../../support/fake-system.ts";
-import { flipByte, smallRootFile } from "../../../support/root-file.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { fakeSystem } from "../../../support/images/fake-system.ts";
+import { flipByte, smallRootFile } from "../../../support/nfs/root-file.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const library = join(import.meta.dirname, "../../../../images/common/dracut/96provision/provision-root.sh");
 

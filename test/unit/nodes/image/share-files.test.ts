@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { statSync, utimesSync } from "node:fs";
 import { test } from "node:test";
 import { shareFiles } from "../../../../server/nodes/image/share-files.ts";
-import { emptyTree } from "../../../support/fake-system.ts";
+import { emptyTree } from "../../../support/images/fake-system.ts";
 
 test("crontabs keep a single link, because cron ignores them otherwise", async (t) => {
   const places = ["/opt/app/program", "/opt/app/crontab", "/var/spool/cron/crontabs/root"];

@@ -12,8 +12,8 @@ import {
   SmallInitrdStore,
 } from "../../../../server/nodes/image/initrd/small-initrd-store.ts";
 import { smallInitrd, splitInitrd } from "../../../../server/nodes/image/initrd/small-initrd.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { deviceAliases, intelUpdate, modulesIn, wholeInitrd } from "../../../support/whole-initrd.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { deviceAliases, intelUpdate, modulesIn, wholeInitrd } from "../../../support/images/whole-initrd.ts";
 
 const machine = (...devices: string[]) => ({ cpus: ["GenuineIntel-6-85-7"], devices, drivers: [] });
 const always = ["bonding", "nfs", "tpm_crb", "usbhid"];

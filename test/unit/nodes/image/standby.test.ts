@@ -8,9 +8,9 @@ import { type OtherHead, writeOtherHead } from "../../../../server/nodes/image/s
 import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
 import { openWorkspace } from "../../../../server/nodes/image/workspace.ts";
 import { systemClock } from "../../../../server/base/lib/clock.ts";
-import { writeImageVersions } from "../../../support/image-versions.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { until } from "../../../support/until.ts";
+import { writeImageVersions } from "../../../support/images/image-versions.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { until } from "../../../support/general/until.ts";
 
 const [older, newer] = ["debian-13@20260101-00000001", "debian-13@20260102-00000002"] as const;
 

@@ -9,7 +9,7 @@ import {
 import { selectUnits } from "../../../../server/nodes/image/adapt/node-units.ts";
 import { connectOverlay, systemOf } from "../../../../server/nodes/image/adapt/system.ts";
 import { isEnabled, isMasked, maskUnit } from "../../../../server/nodes/image/adapt/units.ts";
-import { addUnit, emptyTree, fakeSystem } from "../../../support/fake-system.ts";
+import { addUnit, emptyTree, fakeSystem } from "../../../support/images/fake-system.ts";
 
 test("Enterprise Linux gets NetworkManager, its console back, and no firewall", (t) => {
   const tree = fakeSystem(t);

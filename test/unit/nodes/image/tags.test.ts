@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, readdirSync, readFileSync, readlinkSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { describe, it, type TestContext } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import {
   earlierVersions,
   historyFile,
@@ -11,7 +11,7 @@ import {
   removeTag,
   type TagMove,
 } from "../../../../server/nodes/image/tags.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const [a, b, c] = ["20260101-aaaaaaaa", "20260102-bbbbbbbb", "20260103-cccccccc"] as const;
 

@@ -18,7 +18,7 @@ import {
   kernelHeader,
   kernelVersion,
   modules,
-} from "../../../support/fake-system.ts";
+} from "../../../support/images/fake-system.ts";
 
 const problems = (tree: Tree, architecture: "amd64" | "arm64" = "amd64"): string[] =>
   treeProblems(tree, { dracut: { modules: [], drivers: [] } }, architecture).map(formatError);

@@ -13,7 +13,7 @@ import { describe, it, type TestContext } from "node:test";
 import { execa } from "execa";
 import { parseSource, unpack } from "../../../../server/nodes/image/unpack.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 async function unpacked(t: TestContext, source: string): Promise<string> {
   const workspace = temporaryDirectory(t);

@@ -16,9 +16,9 @@ import { planUpdate } from "../../../../server/nodes/image/update-plan.ts";
 import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
 import { hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
 import { type ImageUsers, type ImageVersion, referenceOf } from "../../../../server/state/model/image.ts";
-import { writeFiles } from "../../../support/apt-repository.ts";
-import { addVersion } from "../../../support/image-versions.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { writeFiles } from "../../../support/images/apt-repository.ts";
+import { addVersion } from "../../../support/images/image-versions.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { serveDashboard } from "../../admin/dashboard/dashboard-fixture.ts";
 import { provision } from "../../cli/in-process.ts";
 

@@ -5,7 +5,7 @@ import {
   type ImageArchitecture,
 } from "../../../../server/state/model/image-architecture.ts";
 import { imageUses, neededRootFiles } from "../../../../server/nodes/image/uses.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
 
 const slurm = { headImages: (): string[] => [] };
 

@@ -7,10 +7,10 @@ import { recordedProblems } from "../../../../agent/problems/recorded.ts";
 import { problemText } from "../../../../common/contract.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { openCore } from "../../../../server/wiring/core.ts";
-import { configIn } from "../../../support/head-config.ts";
-import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
-import { inventoryCommands } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { configIn } from "../../../support/head/head-config.ts";
+import { hardwareWith, healthScene } from "../../../support/nodes/health-scene.ts";
+import { inventoryCommands } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { machine, type Nic, scripts } from "../overlay/files/network/initrd-machine.ts";
 
 // These tests join the head, the initrd's scripts and the agent's probe. The last byte of its MAC address labels each NIC.

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { agentCpusFile } from "../../../../common/agent-cpus.ts";
-import { overlayWithoutPrograms } from "../../../support/overlay-files.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { overlayWithoutPrograms } from "../../../support/nodes/overlay-files.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 test("nodes inherit agentCpus at their next boot, and an invalid list is refused", async (t) => {
   const { core, run, refuse } = await serveHead(t);

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { openCore } from "../../../../server/wiring/core.ts";
-import { configIn } from "../../../support/head-config.ts";
-import { inventoryCommands } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { configIn } from "../../../support/head/head-config.ts";
+import { inventoryCommands } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("a change of a node or its group warns about ARP monitoring without a target", async (t) => {
   const core = await openCore(configIn(temporaryDirectory(t), ""), { log: silentLog });

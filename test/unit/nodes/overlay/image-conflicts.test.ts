@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { writeFiles } from "../../../support/apt-repository.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { writeFiles } from "../../../support/images/apt-repository.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 test("a file that a boot could not install over the image is refused", async (t) => {
   const { core, run, refuse, write } = await serveHead(t);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { overlayWithoutPrograms } from "../../../support/overlay-files.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { overlayWithoutPrograms } from "../../../support/nodes/overlay-files.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 test("the setting locale overrides the configuration key", async (t) => {
   const { core, run } = await serveHead(t, "locale: C.UTF-8");

@@ -5,10 +5,10 @@ import { test, type TestContext } from "node:test";
 import { problemFinder } from "../../../../server/admin/use-cases/problem-finder.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { openCore } from "../../../../server/wiring/core.ts";
-import { configIn } from "../../../support/head-config.ts";
-import { writeImageVersions } from "../../../support/image-versions.ts";
-import { inventoryCommands } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { configIn } from "../../../support/head/head-config.ts";
+import { writeImageVersions } from "../../../support/images/image-versions.ts";
+import { inventoryCommands } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const author = { user: "anna", command: "reboot" };
 const image = "debian-13@20260101-00000001";

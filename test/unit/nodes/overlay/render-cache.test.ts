@@ -7,9 +7,9 @@ import { netconsoleSource } from "../../../../server/nodes/overlay/netconsole-so
 import { NodeFiles } from "../../../../server/nodes/overlay/node-files.ts";
 import { LiveDirectory } from "../../../../server/state/inventory/live-directory.ts";
 import type { ClusterNode } from "../../../../server/state/model/node.ts";
-import { inventoryCommands } from "../../../support/inventory.ts";
-import { seededRandom } from "../../../support/seed.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { inventoryCommands } from "../../../support/inventory/inventory.ts";
+import { seededRandom } from "../../../support/general/seed.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 /** Each template reaches the inventory by another way. */
 const templates = {

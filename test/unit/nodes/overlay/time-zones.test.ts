@@ -7,10 +7,10 @@ import { timeZoneChecks } from "../../../../server/admin/doctor/time-zone-check.
 import { LiveDirectory } from "../../../../server/state/inventory/live-directory.ts";
 import type { ContributedFile } from "../../../../server/nodes/overlay/files/file-sources.ts";
 import { TimeZones } from "../../../../server/nodes/overlay/time-zones.ts";
-import { dnsNode } from "../../../support/dns-scene.ts";
-import { overlayWithoutPrograms } from "../../../support/overlay-files.ts";
-import { serveHead } from "../../../support/served-head.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { dnsNode } from "../../../support/network/dns-scene.ts";
+import { overlayWithoutPrograms } from "../../../support/nodes/overlay-files.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const tokyo = "/usr/share/zoneinfo/Asia/Tokyo";
 

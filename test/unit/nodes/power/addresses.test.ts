@@ -3,8 +3,8 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { KnownCertificates } from "../../../../server/nodes/power/redfish/certificates.ts";
-import { RedfishMock, selfSigned } from "../../../support/redfish-mock.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { RedfishMock, selfSigned } from "../../../support/hardware/redfish-mock.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { headWith } from "./power-fixture.ts";
 
 const flags = (settings: string): string[] =>

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { limits } from "../../../../server/base/lib/limits.ts";
-import { until } from "../../../support/until.ts";
+import { until } from "../../../support/general/until.ts";
 import { rack } from "./power-fixture.ts";
 
 test("power switches only what differs, and reports failures per node", async (t) => {

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { IpmiDriver } from "../../../../server/nodes/power/ipmi/driver.ts";
 import type { BmcInventory } from "../../../../server/state/model/responses/bmc.ts";
-import { nodeOf } from "../../../support/dhcp-scene.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { nodeOf } from "../../../support/dhcp/dhcp-scene.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { switchWith } from "./power-fixture.ts";
 
 const networkCycle = { action: "cycle", networkBoot: true } as const;

@@ -7,10 +7,10 @@ import type { Bmc } from "../../../../server/state/model/settings/bmc.ts";
 import { createPowerDrivers } from "../../../../server/nodes/power/drivers.ts";
 import { type PowerOutcome, PowerSwitch } from "../../../../server/nodes/power/switching.ts";
 import { type PowerTiming, TimeLimit } from "../../../../server/nodes/power/timing.ts";
-import { nodeOf, ownNetwork } from "../../../support/dhcp-scene.ts";
-import { RedfishMock } from "../../../support/redfish-mock.ts";
-import { type ServedHead, serveHead } from "../../../support/served-head.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { nodeOf, ownNetwork } from "../../../support/dhcp/dhcp-scene.ts";
+import { RedfishMock } from "../../../support/hardware/redfish-mock.ts";
+import { type ServedHead, serveHead } from "../../../support/head/served-head.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { provisionOrThrow } from "../../cli/in-process.ts";
 
 type Change = Omit<PowerRequest, "range">;

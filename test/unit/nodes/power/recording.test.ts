@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RedfishMock, refusal } from "../../../support/redfish-mock.ts";
+import { RedfishMock, refusal } from "../../../support/hardware/redfish-mock.ts";
 import { headWith } from "./power-fixture.ts";
 
 test("a recording of a BMC has no secret, and gives the same inventory when it is replayed", async (t) => {

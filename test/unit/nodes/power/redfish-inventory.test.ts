@@ -5,9 +5,9 @@ import { createPowerDrivers } from "../../../../server/nodes/power/drivers.ts";
 import type { BmcRecording } from "../../../../server/nodes/power/recording.ts";
 import { powerTiming } from "../../../../server/nodes/power/timing.ts";
 import type { BmcInventory, BmcPart } from "../../../../server/state/model/responses/bmc.ts";
-import { nodeOf, ownNetwork } from "../../../support/dhcp-scene.ts";
-import { RedfishMock } from "../../../support/redfish-mock.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { nodeOf, ownNetwork } from "../../../support/dhcp/dhcp-scene.ts";
+import { RedfishMock } from "../../../support/hardware/redfish-mock.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 type Tree = Record<string, object>;
 

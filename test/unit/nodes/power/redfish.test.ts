@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type Quirk, quirks, RedfishMock, refusal, selfSigned } from "../../../support/redfish-mock.ts";
+import {
+  type Quirk,
+  quirks,
+  RedfishMock,
+  refusal,
+  selfSigned,
+} from "../../../support/hardware/redfish-mock.ts";
 import { headWith, switchMock } from "./power-fixture.ts";
 
 const networkCycle = { action: "cycle", networkBoot: true } as const;

@@ -7,7 +7,7 @@ import { test, type TestContext } from "node:test";
 import { createApi } from "../../../../server/admin/api/server.ts";
 import { limits } from "../../../../server/base/lib/limits.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
-import { until } from "../../../support/until.ts";
+import { until } from "../../../support/general/until.ts";
 import { rack } from "./power-fixture.ts";
 
 async function heldRack(t: TestContext) {

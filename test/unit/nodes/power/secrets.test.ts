@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { quoted } from "../../../../server/nodes/power/failures.ts";
-import { RedfishMock, refusal } from "../../../support/redfish-mock.ts";
+import { RedfishMock, refusal } from "../../../support/hardware/redfish-mock.ts";
 import { rack, switchMock } from "./power-fixture.ts";
 
 test("text from a BMC shows no part of a secret, however it was cut or encoded", () => {

@@ -8,8 +8,8 @@ import type { PowerControl } from "../../../../server/state/model/power.ts";
 import { commandDriver } from "../../../../server/nodes/power/command.ts";
 import { busy, noResponse, refused } from "../../../../server/nodes/power/failures.ts";
 import { fenced } from "../../../../server/nodes/power/fenced.ts";
-import { type Fault, RedfishMock, refusal } from "../../../support/redfish-mock.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { type Fault, RedfishMock, refusal } from "../../../support/hardware/redfish-mock.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { switchMock, switchWith } from "./power-fixture.ts";
 
 const cycle = { action: "cycle" } as const;

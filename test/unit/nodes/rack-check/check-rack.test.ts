@@ -7,9 +7,9 @@ import type { Hardware } from "../../../../common/contract.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { LastReport } from "../../../../server/nodes/rack-check/last-report.ts";
 import { type RackCheck, rackCheckSchema } from "../../../../server/state/model/responses/rack-check.ts";
-import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
-import { type ServedHead, serveHead } from "../../../support/served-head.ts";
-import { until } from "../../../support/until.ts";
+import { hardwareWith, healthScene } from "../../../support/nodes/health-scene.ts";
+import { type ServedHead, serveHead } from "../../../support/head/served-head.ts";
+import { until } from "../../../support/general/until.ts";
 import { hiddenFields, serveDashboard } from "../../admin/dashboard/dashboard-fixture.ts";
 import { provisionOrThrow } from "../../cli/in-process.ts";
 

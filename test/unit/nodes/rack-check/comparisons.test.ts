@@ -7,8 +7,8 @@ import { compareHardware } from "../../../../server/nodes/rack-check/hardware.ts
 import { modelOf } from "../../../../server/nodes/rack-check/machine.ts";
 import { Results } from "../../../../server/nodes/rack-check/results.ts";
 import type { BmcEvent, BmcInventory } from "../../../../server/state/model/responses/bmc.ts";
-import { nodeOf } from "../../../support/dhcp-scene.ts";
-import { hardwareWith } from "../../../support/health-scene.ts";
+import { nodeOf } from "../../../support/dhcp/dhcp-scene.ts";
+import { hardwareWith } from "../../../support/nodes/health-scene.ts";
 
 type Change = Partial<Hardware> & { bmc?: Partial<BmcInventory> };
 

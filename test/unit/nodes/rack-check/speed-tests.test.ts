@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Results } from "../../../../server/nodes/rack-check/results.ts";
 import { SpeedTests } from "../../../../server/nodes/rack-check/speed-tests.ts";
-import { nodeOf } from "../../../support/dhcp-scene.ts";
-import { fc } from "../../../support/fast-check.ts";
+import { nodeOf } from "../../../support/dhcp/dhcp-scene.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 
 /** `speed` returns a node's share of the usual speed in one test, or undefined if the test fails. */
 async function judge(count: number, speed: (index: number, measure: string) => number | undefined) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { powerCyclesDeps } from "../../../../server/wiring/recovery.ts";
-import { recoveryScene } from "../../../support/recovery-scene.ts";
+import { recoveryScene } from "../../../support/nodes/recovery-scene.ts";
 
 const long = 2 * 3600;
 

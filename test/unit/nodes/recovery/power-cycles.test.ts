@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { powerObstacle } from "../../../../server/workload/slurm/holds.ts";
-import { inventoryCommands } from "../../../support/inventory.ts";
-import { recoveryScene } from "../../../support/recovery-scene.ts";
+import { inventoryCommands } from "../../../support/inventory/inventory.ts";
+import { recoveryScene } from "../../../support/nodes/recovery-scene.ts";
 
 const cycle = ["n1 off", "n1 on"];
 const long = 2 * 3600;

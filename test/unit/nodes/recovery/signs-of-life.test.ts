@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { frame } from "../../../../agent/local/frames.ts";
 import { aliveInGossip } from "../../../../server/nodes/recovery/signs-of-life.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("a node is found in gossip by its member number, which may differ from its ID", async (t) => {
   const members = [

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { recoveryScene } from "../../../support/recovery-scene.ts";
+import { recoveryScene } from "../../../support/nodes/recovery-scene.ts";
 
 type Head = Awaited<ReturnType<typeof recoveryScene>>;
 

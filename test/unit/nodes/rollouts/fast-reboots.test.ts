@@ -5,8 +5,8 @@ import type { NextBoot } from "../../../../common/next-boot.ts";
 import type { JobRulesChange } from "../../../../server/state/model/job-rule-request.ts";
 import { changedRules, kexecPatienceMs } from "../../../../server/state/model/job-rules.ts";
 import { imageUses } from "../../../../server/nodes/image/uses.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
-import { settableClock } from "../../../support/settable-clock.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { settableClock } from "../../../support/general/settable-clock.ts";
 
 type Options = Parameters<typeof openBootRack>[2];
 

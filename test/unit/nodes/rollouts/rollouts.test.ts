@@ -11,11 +11,11 @@ import { rolloutLimits, waveSizeOf } from "../../../../server/state/model/rollou
 import type { ServiceNode } from "../../../../server/state/model/service-availability.ts";
 import { rebootComponent } from "../../../../server/nodes/rollouts/component.ts";
 import { cancelRequests } from "../../../../server/state/store/backups/contents.ts";
-import { configIn } from "../../../support/head-config.ts";
-import { writeImageVersions } from "../../../support/image-versions.ts";
-import { inventoryCommands } from "../../../support/inventory.ts";
-import { settableClock } from "../../../support/settable-clock.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { configIn } from "../../../support/head/head-config.ts";
+import { writeImageVersions } from "../../../support/images/image-versions.ts";
+import { inventoryCommands } from "../../../support/inventory/inventory.ts";
+import { settableClock } from "../../../support/general/settable-clock.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { clusterFile } from "../../../../server/admin/use-cases/cluster.ts";
 
 const [first, second] = ["20260101-00000001", "20260101-00000002"];

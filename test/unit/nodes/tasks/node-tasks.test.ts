@@ -4,7 +4,7 @@ import { test, type TestContext } from "node:test";
 import { connectHead } from "../../../../agent/session/head-client.ts";
 import { TaskRunner } from "../../../../agent/session/tasks.ts";
 import type { BmcTask, Task } from "../../../../common/tasks.ts";
-import { openBootRack } from "../../../support/boot-rack.ts";
+import { openBootRack } from "../../../support/netboot/boot-rack.ts";
 
 const { signal } = new AbortController();
 const load = { average: [0, 0, 0], runnable: 0, memoryAvailableBytes: 1, cpuBusy: 0 };

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { identityChecks } from "../../../../server/nodes/tpm/doctor.ts";
 import { decodeEvidence } from "../../../../server/nodes/tpm/evidence.ts";
-import { serveHead } from "../../../support/served-head.ts";
-import { recordedEvidence } from "../../../support/tpm-evidence.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
+import { recordedEvidence } from "../../../support/hardware/tpm-evidence.ts";
 
 const fingerprints = {
   ecc: decodeEvidence(recordedEvidence("ecc")).endorsementKey.fingerprint,

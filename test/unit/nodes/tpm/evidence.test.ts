@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DecodeError } from "../../../../server/base/lib/errors.ts";
 import { decodeEvidence } from "../../../../server/nodes/tpm/evidence.ts";
-import { recordedEvidence } from "../../../support/tpm-evidence.ts";
+import { recordedEvidence } from "../../../support/hardware/tpm-evidence.ts";
 
 /** In a TPM2B_PUBLIC, the attributes start at byte 6 and the policy at byte 12. */
 const [attributesAt, policyAt] = [6, 12];

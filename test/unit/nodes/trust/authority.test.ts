@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { readIdentity } from "../../../../agent/peers/verify.ts";
 import { certify, isMemberKey, makeAuthority } from "../../../../server/nodes/trust/authority.ts";
 import { objectId } from "../../../../server/nodes/trust/der.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { serveHead } from "../../../support/served-head.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 test("the member list has the configured gossip slowdown, and omits the default", async (t) => {
   const slowdownWith = async (config: string): Promise<number | undefined> =>

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { serveHead } from "../../../support/served-head.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 test("the member list marks a machine while it boots from its own disk", async (t) => {
   const { core, run } = await serveHead(t, "");

@@ -10,7 +10,7 @@ import type { ClusterNode } from "../../../../server/state/model/node.ts";
 import type { Authority, KeptKeys, MemberBinding } from "../../../../server/state/model/trust.ts";
 import { formerKeyMs } from "../../../../server/nodes/trust/gossip-keys.ts";
 import { Registry, type TrustStore } from "../../../../server/nodes/trust/registry.ts";
-import { settableClock } from "../../../support/settable-clock.ts";
+import { settableClock } from "../../../support/general/settable-clock.ts";
 
 /** The disk of a head. */
 function disk(): TrustStore & { full: boolean } {

@@ -8,7 +8,7 @@ import { LiveHosts } from "../../../../server/network-services/dns/hosts.ts";
 import { SiteRecords } from "../../../../server/network-services/dns/site-records.ts";
 import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
 import { openCore } from "../../../../server/wiring/core.ts";
-import { ask, brief, ownNetwork, renew, Scene } from "../../../support/dhcp-scene.ts";
+import { ask, brief, ownNetwork, renew, Scene } from "../../../support/dhcp/dhcp-scene.ts";
 import { updateScene } from "../../agent/updates/scene.ts";
 import { provisionOrThrow } from "../../cli/in-process.ts";
 

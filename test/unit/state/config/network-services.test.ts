@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { optionText } from "../../../../server/state/dhcp-options/option-text.ts";
 import { AppError, formatError } from "../../../../server/base/lib/errors.ts";
-import { configIn } from "../../../support/head-config.ts";
-import { overlayWithoutPrograms } from "../../../support/overlay-files.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { configIn } from "../../../support/head/head-config.ts";
+import { overlayWithoutPrograms } from "../../../support/nodes/overlay-files.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 const allOn = "networkServices: { dns: true, nat: true, ntp: true, logs: true }\n";
 const relayed = "networks: [{ subnet: 10.9.2.0/24, router: 10.9.2.1 }]\n";

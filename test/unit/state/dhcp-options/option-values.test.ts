@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import {
   option,
   optionOf,
@@ -11,7 +11,7 @@ import {
 import * as values from "../../../../server/state/dhcp-options/option-values.ts";
 import { DecodeError } from "../../../../server/base/lib/errors.ts";
 import { ipv4FromNumber } from "../../../../server/base/lib/ipv4.ts";
-import { ip } from "../../../support/dhcp-scene.ts";
+import { ip } from "../../../support/dhcp/dhcp-scene.ts";
 
 const address = fc.integer({ min: 0, max: 0xffffffff }).map(ipv4FromNumber);
 

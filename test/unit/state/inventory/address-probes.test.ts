@@ -5,8 +5,8 @@ import { atOnce } from "../../../../server/base/lib/steps.ts";
 import { AddressProbes } from "../../../../server/state/inventory/address-probes.ts";
 import type { InventoryView } from "../../../../server/state/inventory/change.ts";
 import { freeIps } from "../../../../server/state/inventory/free-addresses.ts";
-import { configIn } from "../../../support/head-config.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { configIn } from "../../../support/head/head-config.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("few rounds of probes find free addresses, and end even if every address replies", async (t) => {
   const site = configIn(temporaryDirectory(t));

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, describe, it } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
-import { importTexts } from "../../../support/importing.ts";
+import { fc } from "../../../support/general/fast-check.ts";
+import { importTexts } from "../../../support/inventory/importing.ts";
 import { checkFaults, readCluster } from "../../../../server/state/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../../server/state/inventory/file/write-cluster.ts";
 import { HistoryStore } from "../../../../server/state/store/history-store.ts";
@@ -14,9 +14,9 @@ import { AppError, formatError } from "../../../../server/base/lib/errors.ts";
 import { parseIpv4, parseSubnet } from "../../../../server/base/lib/ipv4.ts";
 import type { PlanResponse } from "../../../../server/state/model/responses/changes.ts";
 import { generateSshHostKey } from "../../../../server/nodes/overlay/files/ssh-host-key.ts";
-import { soundDescription } from "../../../support/descriptions.ts";
-import { openInventory } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { soundDescription } from "../../../support/inventory/descriptions.ts";
+import { openInventory } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const images = ["debian-13", "1.0", "a@1"];
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { macOf } from "../../../support/discovery-scene.ts";
-import { offlineHead } from "../../../support/offline-head.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { macOf } from "../../../support/inventory/discovery-scene.ts";
+import { offlineHead } from "../../../support/head/offline-head.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 /** Returns an entry of a cluster file for the machines with these numbers. */
 const nics = (...numbers: number[]): string => `{ macs: ${JSON.stringify(numbers.map(macOf))} }`;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { optionText } from "../../../../server/state/dhcp-options/option-text.ts";
 import { AppError, errorLocation, formatError } from "../../../../server/base/lib/errors.ts";
 import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
-import { discoveredMachine, openInventory, testSite } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { discoveredMachine, openInventory, testSite } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 async function faultsOf(change: Promise<unknown>): Promise<string[]> {
   try {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { LiveDirectory } from "../../../../server/state/inventory/live-directory.ts";
 import { naturalOrder } from "../../../../common/natural-order.ts";
 import type { ClusterNode } from "../../../../server/state/model/node.ts";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { AppError } from "../../../../server/base/lib/errors.ts";
 import { clusterFile } from "../../../../server/admin/use-cases/cluster.ts";
-import { openInventory } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openInventory } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const stored = `version: 1
 groups:

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { type ServedHead, serveHead } from "../../../support/served-head.ts";
+import { type ServedHead, serveHead } from "../../../support/head/served-head.ts";
 
 /** A head with n1 and n2 in the group web. What depends on its machine is tested in test/interop/frontend.test.ts. */
 async function headWithNodes(t: TestContext): Promise<ServedHead> {

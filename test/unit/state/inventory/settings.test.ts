@@ -4,7 +4,7 @@ import { saveGroupFromFlags } from "../../../../server/admin/api/inventory-flags
 import { settingsEditor } from "../../../../server/state/inventory/edit.ts";
 import { ErrorList } from "../../../../server/state/inventory/validate/report.ts";
 import { rejection } from "../../../../server/state/model/inventory-errors.ts";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { AppError, formatError, toErrorDetail } from "../../../../server/base/lib/errors.ts";
 import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
 import { groupResponse } from "../../../../server/admin/use-cases/node-responses.ts";
@@ -15,9 +15,9 @@ import { ownSettings } from "../../../../server/state/model/settings/own.ts";
 import { shapeAt } from "../../../../server/state/model/settings/path.ts";
 import { settingText } from "../../../../server/state/model/settings/text.ts";
 import type { Settings } from "../../../../server/state/model/settings/settings.ts";
-import { openInventory, testSite } from "../../../support/inventory.ts";
-import { anySettings } from "../../../support/settings.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openInventory, testSite } from "../../../support/inventory/inventory.ts";
+import { anySettings } from "../../../support/inventory/settings.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 async function faultsOf(change: Promise<unknown>): Promise<string[]> {
   try {

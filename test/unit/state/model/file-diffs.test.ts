@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { applyPatch } from "diff";
 import { lineDiff } from "../../../../server/base/lib/line-diff.ts";
 import { FileDiffs } from "../../../../server/state/model/file-diffs.ts";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 
 const path = "settings.files./etc/a.content";
 const diffOf = (before: unknown, after: unknown) => new FileDiffs().ofValue({ path, before, after });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { inherited } from "../../../../server/state/model/inherited.ts";
 import { lineagesOf } from "../../../../server/state/model/lineage.ts";
 import type { Group } from "../../../../server/state/model/node.ts";
-import { nodeOf } from "../../../support/dhcp-scene.ts";
+import { nodeOf } from "../../../support/dhcp/dhcp-scene.ts";
 
 const groups: Record<string, Group> = {
   silent: { name: "silent", kernelArguments: [] },

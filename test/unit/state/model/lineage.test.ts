@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { lineagesOf, loopFrom } from "../../../../server/state/model/lineage.ts";
 import type { Group } from "../../../../server/state/model/node.ts";
 

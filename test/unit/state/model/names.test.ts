@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { basename, dirname, join, normalize } from "node:path";
 import { test } from "node:test";
 import { readSettings } from "../../../../server/state/model/settings/settings.ts";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { parseDefinition } from "../../../../server/nodes/image/definition.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
 import { labPaths } from "../../../../server/testbed/lab/paths.ts";

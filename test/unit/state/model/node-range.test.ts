@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { foldNames } from "../../../../common/fold-names.ts";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
 import { matchesWildcard } from "../../../../common/wildcards.ts";
 import {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RootCopyReport } from "../../../../common/root-disk.ts";
 import { rootNotes, storageWord } from "../../../../server/state/model/storage-word.ts";
-import { storageFindings } from "../../../support/problem-texts.ts";
+import { storageFindings } from "../../../support/nodes/problem-texts.ts";
 
 const onNfs = (next: RootCopyReport) => ({
   arrays: [],

@@ -4,7 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { copyTo } from "../../../../server/state/store/backups/copy.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("a copy that starts during a write waits for the commit and includes the write", async (t) => {
   const directory = temporaryDirectory(t);

@@ -13,12 +13,12 @@ import type { Before } from "../../../../server/state/store/history-text.ts";
 import { type InventoryChange, NodeStore } from "../../../../server/state/store/node-store.ts";
 import { DatabaseCopy } from "../../../../server/state/store/replication.ts";
 import { databaseFile } from "../../../../server/state/store/state-files.ts";
-import { damageTable } from "../../../support/damage-table.ts";
-import { fc } from "../../../support/fast-check.ts";
-import { editDatabase, offlineHead } from "../../../support/offline-head.ts";
-import { withoutContents } from "../../../support/older-schema.ts";
-import { seededBytes } from "../../../support/seed.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { damageTable } from "../../../support/head/damage-table.ts";
+import { fc } from "../../../support/general/fast-check.ts";
+import { editDatabase, offlineHead } from "../../../support/head/offline-head.ts";
+import { withoutContents } from "../../../support/releases/older-schema.ts";
+import { seededBytes } from "../../../support/general/seed.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const textOf = (length: number): string => seededBytes(length * 0.75).toString("base64");
 

@@ -6,8 +6,8 @@ import { test } from "node:test";
 import { openDatabase } from "../../../../server/state/store/database.ts";
 import { databaseFile } from "../../../../server/state/store/state-files.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
-import { openInventory } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openInventory } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("only the owner can access the database and its backups", async (t) => {
   const state = temporaryDirectory(t);

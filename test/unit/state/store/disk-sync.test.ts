@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { DiskSync } from "../../../../server/state/store/disk-sync.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 /** Creates a DiskSync on a fake disk whose latency and errors the test controls. `calls` records each flush. */
 function driven(t: TestContext, { cores }: { cores: number }) {

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { openDatabase } from "../../../../server/state/store/database.ts";
 import { databaseFile } from "../../../../server/state/store/state-files.ts";
 import { insertInto, upsertInto } from "../../../../server/state/store/statements.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const addSetting = insertInto("settings", ["key", "value"]);
 

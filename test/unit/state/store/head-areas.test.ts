@@ -10,8 +10,8 @@ import { createMissing } from "../../../../server/state/store/backups/restore-fi
 import { adoptState, claimNewState, stateArea } from "../../../../server/state/store/head-areas.ts";
 import { fillEtc } from "../../../../server/workload/slurm/controller-etc.ts";
 import { textFile } from "../../../../server/workload/slurm/site.ts";
-import { writeFiles } from "../../../support/apt-repository.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { writeFiles } from "../../../support/images/apt-repository.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 function directory(t: TestContext) {
   const state = temporaryDirectory(t);

@@ -4,8 +4,8 @@ import { openDatabase } from "../../../../server/state/store/database.ts";
 import { JobRulesTable } from "../../../../server/state/store/job-rules-table.ts";
 import { NodeValuesStore } from "../../../../server/state/store/node-values-store.ts";
 import type { JobRules } from "../../../../server/state/model/job-rules.ts";
-import { openInventory } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openInventory } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const blocked = (): JobRules => ({ blocked: true });
 

@@ -20,9 +20,9 @@ import { databaseComponent } from "../../../../server/admin/schedules/database.t
 import { backupFiles } from "../../../../server/state/store/backups/inspect.ts";
 import { openDatabase } from "../../../../server/state/store/database.ts";
 import { markAsSource } from "../../../../server/standby/source-marker.ts";
-import { damageTable } from "../../../support/damage-table.ts";
-import { writeImageVersions } from "../../../support/image-versions.ts";
-import { editDatabase, type OfflineHead, offlineHead } from "../../../support/offline-head.ts";
+import { damageTable } from "../../../support/head/damage-table.ts";
+import { writeImageVersions } from "../../../support/images/image-versions.ts";
+import { editDatabase, type OfflineHead, offlineHead } from "../../../support/head/offline-head.ts";
 
 const dayMs = 86_400_000;
 

@@ -17,8 +17,8 @@ import * as settings from "../../../../server/state/store/migrations/0006-settin
 import { sqliteDialect } from "../../../../server/state/store/sqlite-dialect.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import type { Lease } from "../../../../server/state/model/node.ts";
-import { openInventory } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openInventory } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const upTo4 = {
   "0001-init": init,

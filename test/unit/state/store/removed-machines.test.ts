@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { createHash, generateKeyPairSync } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import type { Core } from "../../../../server/wiring/core.ts";
-import { macOf } from "../../../support/discovery-scene.ts";
-import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
-import { openInventory, testAuthor } from "../../../support/inventory.ts";
-import { offlineHead } from "../../../support/offline-head.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { macOf } from "../../../support/inventory/discovery-scene.ts";
+import { hardwareWith, healthScene } from "../../../support/nodes/health-scene.ts";
+import { openInventory, testAuthor } from "../../../support/inventory/inventory.ts";
+import { offlineHead } from "../../../support/head/offline-head.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const credential = "c".repeat(64);
 const digest = createHash("sha256").update(credential).digest("hex");

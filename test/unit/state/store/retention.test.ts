@@ -3,8 +3,8 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { provisionVersion } from "../../../../server/paths.ts";
-import { withoutContents } from "../../../support/older-schema.ts";
-import { editDatabase, offlineHead } from "../../../support/offline-head.ts";
+import { withoutContents } from "../../../support/releases/older-schema.ts";
+import { editDatabase, offlineHead } from "../../../support/head/offline-head.ts";
 
 for (const [kind, schema] of [
   ["with", withoutContents],

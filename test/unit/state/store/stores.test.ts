@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { BootStore } from "../../../../server/state/store/boot-store.ts";
 import { openDatabase } from "../../../../server/state/store/database.ts";
 import { NodeStore } from "../../../../server/state/store/node-store.ts";
@@ -9,8 +9,8 @@ import { loaderKinds } from "../../../../server/state/model/arch.ts";
 import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
 import type { BootEvent } from "../../../../server/state/model/boot-event.ts";
-import { anySettings } from "../../../support/settings.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { anySettings } from "../../../support/inventory/settings.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 /** Runs `first` on a new store, reopens the database, and runs `then` on a second store. */
 async function reopened<Store>(

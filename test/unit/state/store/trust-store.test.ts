@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TrustStore } from "../../../../server/state/store/trust-store.ts";
-import { openInventory } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { openInventory } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const bindingOf = (nodeId: number, boot: number) => ({
   nodeId,

@@ -16,9 +16,9 @@ import { labAddresses } from "../../../../server/testbed/lab/lab-subnet.ts";
 import { sandboxConfig } from "../../../../server/testbed/simulate/sandbox-config.ts";
 import { headConfig } from "../../../../server/testbed/vagrant/head-config.ts";
 import { isolatedConf, isolatedParameters } from "../../../../server/workload/slurm/isolated-conf.ts";
-import { type OfflineHead, offlineHead } from "../../../support/offline-head.ts";
-import { RedfishMock } from "../../../support/redfish-mock.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { type OfflineHead, offlineHead } from "../../../support/head/offline-head.ts";
+import { RedfishMock } from "../../../support/hardware/redfish-mock.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const addresses = labAddresses([]);
 const vagrantText = headConfig(addresses, "kvm");

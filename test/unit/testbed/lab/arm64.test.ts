@@ -9,7 +9,7 @@ import { newMachine, plainMachine } from "../../../../server/testbed/lab/machine
 import { labPaths, machinePaths } from "../../../../server/testbed/lab/paths.ts";
 import { acceleratorOf, qemuArguments } from "../../../../server/testbed/lab/qemu.ts";
 import { buildHardware, type WantedHardware } from "../../../../server/testbed/lab/wanted-hardware.ts";
-import { plainHardware } from "../../../support/lab-hardware.ts";
+import { plainHardware } from "../../../support/lab/lab-hardware.ts";
 
 function commandLineOf(wanted: WantedHardware): string {
   return qemuArguments({

@@ -12,7 +12,7 @@ import { labPaths, machinePaths } from "../../../../server/testbed/lab/paths.ts"
 import { qemuArguments } from "../../../../server/testbed/lab/qemu.ts";
 import { buildHardware } from "../../../../server/testbed/lab/wanted-hardware.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
-import { cabinetHardware } from "../../../support/lab-hardware.ts";
+import { cabinetHardware } from "../../../support/lab/lab-hardware.ts";
 
 const cabinet = (...bootPorts: string[]) => buildHardware(cabinetHardware({ bootPorts }), 1);
 const words = (bootPorts: string[]): string =>

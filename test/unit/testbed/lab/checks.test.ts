@@ -13,7 +13,7 @@ import { buildHardware, type WantedHardware } from "../../../../server/testbed/l
 import { hasGivenUp } from "../../../../server/testbed/lab/watchdog.ts";
 import { AppError, errorLocation } from "../../../../server/base/lib/errors.ts";
 import type { ImageVersion } from "../../../../server/state/model/image.ts";
-import { plainHardware } from "../../../support/lab-hardware.ts";
+import { plainHardware } from "../../../support/lab/lab-hardware.ts";
 
 const machinesOf = (...wanted: WantedHardware[]): LabNeeds["machines"] =>
   wanted.map((each, at) => buildHardware(each, at + 1));

@@ -6,8 +6,8 @@ import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { joinSocket } from "../../../../server/testbed/lab/console.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { timeLimit } from "../../../support/time-limit.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { timeLimit } from "../../../support/general/time-limit.ts";
 
 test(
   "Ctrl-] leaves a console that does not answer, after what was typed before",

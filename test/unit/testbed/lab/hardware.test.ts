@@ -15,7 +15,7 @@ import {
 } from "../../../../server/testbed/lab/wanted-hardware.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
 import { type Mac, parseMac } from "../../../../server/base/lib/mac.ts";
-import { cabinetHardware } from "../../../support/lab-hardware.ts";
+import { cabinetHardware } from "../../../support/lab/lab-hardware.ts";
 
 const cabinet = buildHardware(
   cabinetHardware({ interfaces: new Map([["znyx/2", "zn1"]]), switches: new Map([["znyx/1", 2]]) }),

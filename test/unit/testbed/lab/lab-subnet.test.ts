@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { labAddresses, pairAddresses } from "../../../../server/testbed/lab/lab-subnet.ts";
 import { chooseMachines } from "../../../../server/testbed/lab/chosen-machines.ts";
 import { neededMiB } from "../../../../server/testbed/lab/checks.ts";

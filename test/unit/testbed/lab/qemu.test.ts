@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { labPaths, machinePaths } from "../../../../server/testbed/lab/paths.ts";
 import { type QemuMachine, qemuArguments } from "../../../../server/testbed/lab/qemu.ts";
 import { buildHardware, type WantedHardware } from "../../../../server/testbed/lab/wanted-hardware.ts";
-import { cabinetHardware, plainHardware } from "../../../support/lab-hardware.ts";
+import { cabinetHardware, plainHardware } from "../../../support/lab/lab-hardware.ts";
 
 const machineWith = (wanted: WantedHardware): QemuMachine => ({
   title: "provision-lab-n001",

@@ -20,8 +20,8 @@ import {
 } from "../../../../server/testbed/lab/state.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
 import { identify } from "../../../../server/base/os/processes.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { plainHardware } from "../../../support/lab-hardware.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { plainHardware } from "../../../support/lab/lab-hardware.ts";
 import {
   parseIpv4Range,
   parseSubnet,

@@ -10,7 +10,7 @@ import type { ConnectHead, LabHead } from "../../../../server/testbed/lab/head.t
 import type { LabState } from "../../../../server/testbed/lab/state.ts";
 import { notUp, readStatus, secondsOfSteps, stepsDone } from "../../../../server/testbed/lab/status.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
-import { plainHardware } from "../../../support/lab-hardware.ts";
+import { plainHardware } from "../../../support/lab/lab-hardware.ts";
 import type { EventResponse } from "../../../../server/state/model/responses/events.ts";
 import type { NodeResponse } from "../../../../server/state/model/responses/nodes.ts";
 

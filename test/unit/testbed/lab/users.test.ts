@@ -5,7 +5,7 @@ import type { NodeResponse } from "../../../../server/state/model/responses/node
 import { machineMac } from "../../../../server/testbed/lab/addresses.ts";
 import { newMachine, plainMachine } from "../../../../server/testbed/lab/machines.ts";
 import { runningNodes } from "../../../../server/testbed/lab/users.ts";
-import { plainHardware } from "../../../support/lab-hardware.ts";
+import { plainHardware } from "../../../support/lab/lab-hardware.ts";
 
 test("a change of accounts waits for a lost node whose machine has power, and not for one that is off or booting", () => {
   const cases = [

@@ -11,8 +11,8 @@ import {
 } from "../../../../server/testbed/simulate/effects.ts";
 import type { TranscriptEntry } from "../../../../server/testbed/simulate/spec.ts";
 import { walk } from "../../../../server/testbed/simulate/walk.ts";
-import { nodeOf, Scene } from "../../../support/dhcp-scene.ts";
-import { machineOf, textReply } from "../../../support/walk-scene.ts";
+import { nodeOf, Scene } from "../../../support/dhcp/dhcp-scene.ts";
+import { machineOf, textReply } from "../../../support/netboot/walk-scene.ts";
 
 const archive = newcArchive([
   {

@@ -8,8 +8,8 @@ import { macFromBytes } from "../../../../server/base/lib/mac.ts";
 import { acquire } from "../../../../server/testbed/simulate/dhcp-client.ts";
 import { type DhcpProfile, dhcpProfiles } from "../../../../server/testbed/simulate/dhcp-profiles.ts";
 import { BootFailure, type Event } from "../../../../server/testbed/simulate/effects.ts";
-import { goldenPacket, ip, mac } from "../../../support/dhcp-scene.ts";
-import { drive, failureOf } from "../../../support/walk-scene.ts";
+import { goldenPacket, ip, mac } from "../../../support/dhcp/dhcp-scene.ts";
+import { drive, failureOf } from "../../../support/netboot/walk-scene.ts";
 
 const machine = { mac: mac("52:54:00:00:04:01"), uuid: new Uint8Array(17) };
 

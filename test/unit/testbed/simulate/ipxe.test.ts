@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { BootFailure, type Effect, type Event } from "../../../../server/testbed/simulate/effects.ts";
 import { runScripts } from "../../../../server/testbed/simulate/ipxe.ts";
 import { parseScript } from "../../../../server/testbed/simulate/ipxe-script.ts";
 import { createTemplates } from "../../../../server/base/template/engine.ts";
-import { drive, failureOf, machineOf, textReply } from "../../../support/walk-scene.ts";
+import { drive, failureOf, machineOf, textReply } from "../../../support/netboot/walk-scene.ts";
 
 const templates = createTemplates(join(import.meta.dirname, "../../../../templates/ipxe"));
 const base = "http://10.77.0.1:8080";

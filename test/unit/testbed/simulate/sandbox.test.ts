@@ -9,7 +9,7 @@ import { parseSubnet, subnetContains, parseIpv4 } from "../../../../server/base/
 import { writeSyntheticImage } from "../../../../server/testbed/simulate/synthetic-image.ts";
 import { inventedConfig, sandboxConfig } from "../../../../server/testbed/simulate/sandbox-config.ts";
 import { networkCommands } from "../../../../server/testbed/simulate/sandbox-network.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const places = {
   stateDirectory: "/var/lib/provision-simulate-1/state",

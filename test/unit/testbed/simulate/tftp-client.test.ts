@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 import { BootFailure, type Effect, type Event } from "../../../../server/testbed/simulate/effects.ts";
 import {
   edk2Tftp,
@@ -11,8 +11,8 @@ import {
   TftpRefusal,
 } from "../../../../server/testbed/simulate/tftp-client.ts";
 import type { TftpOption } from "../../../../server/netboot/tftp/packet.ts";
-import { ip } from "../../../support/dhcp-scene.ts";
-import { drive, failureOf } from "../../../support/walk-scene.ts";
+import { ip } from "../../../support/dhcp/dhcp-scene.ts";
+import { drive, failureOf } from "../../../support/netboot/walk-scene.ts";
 
 const head = ip("10.77.0.1");
 

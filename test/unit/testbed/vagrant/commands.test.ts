@@ -10,7 +10,7 @@ import { vagrantDirectory } from "../../../../server/paths.ts";
 import { boxVersion } from "../../../../server/testbed/vagrant/box.ts";
 import { readPackage } from "../../../../server/testbed/vagrant/head-package.ts";
 import type { VagrantMachines } from "../../../../server/testbed/vagrant/machines.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { provisionOrThrow } from "../../cli/in-process.ts";
 
 const defaultFile = join(vagrantDirectory, "cluster.yaml");

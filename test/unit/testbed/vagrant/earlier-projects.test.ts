@@ -8,7 +8,7 @@ import { testMark } from "../../../../server/state/config/test-head.ts";
 import { labAddresses } from "../../../../server/testbed/lab/lab-subnet.ts";
 import { configForProject } from "../../../../server/testbed/vagrant/earlier-projects.ts";
 import { headConfig } from "../../../../server/testbed/vagrant/head-config.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const config = headConfig(labAddresses([]), "tcg", undefined, { absentServers: ["store"] });
 

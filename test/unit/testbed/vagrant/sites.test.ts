@@ -8,7 +8,7 @@ import { parseConfig } from "../../../../server/state/config/load.ts";
 import { readCluster } from "../../../../server/state/inventory/file/read-cluster.ts";
 import type { DescribedNode } from "../../../../server/state/model/description.ts";
 import type { VagrantMachines } from "../../../../server/testbed/vagrant/machines.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { provisionOrThrow } from "../../cli/in-process.ts";
 
 const example = join(import.meta.dirname, "../../../../examples/site");

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execaSync } from "execa";
 import { readCertificate } from "../../../../server/workload/balancer/certificate.ts";
-import { writeCertificate } from "../../../support/certificates.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { writeCertificate } from "../../../support/general/certificates.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const read = (file: string): string => readFileSync(file, "utf8");
 

@@ -6,7 +6,7 @@ import { type Backend, weighBackends } from "../../../../server/workload/balance
 import { Haproxy, type HaproxyDeps } from "../../../../server/workload/balancer/haproxy.ts";
 import type { ServerStatus } from "../../../../server/workload/balancer/runtime-api.ts";
 import { describeService } from "../../../../server/workload/balancer/service-state.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const server: ServerStatus = {
   service: "web",

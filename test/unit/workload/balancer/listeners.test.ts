@@ -8,8 +8,8 @@ import { certificatesIn } from "../../../../server/workload/balancer/certificate
 import { Listeners } from "../../../../server/workload/balancer/listeners.ts";
 import type { HeadPorts } from "../../../../server/workload/balancer/ports.ts";
 import { serviceProblems } from "../../../../server/workload/balancer/problems.ts";
-import { writeDatedCertificate } from "../../../support/certificates.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { writeDatedCertificate } from "../../../support/general/certificates.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const read = (file: string): string => readFileSync(file, "utf8");
 const head = { address: "127.0.0.1", ports: { http: 1, nfs: 2 }, api: { enabled: false } } as HeadPorts;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type GossipedLoad, nextUsage } from "../../../../server/workload/balancer/batch-load.ts";
 import { type Candidate, decideWeights } from "../../../../server/workload/balancer/weights.ts";
-import { fc } from "../../../support/fast-check.ts";
+import { fc } from "../../../support/general/fast-check.ts";
 
 const node = (batch: number, servingCores = 0, weight = 100, cores = 4): Candidate => ({
   usage: { cores, batch, servingCores },

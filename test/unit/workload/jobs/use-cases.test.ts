@@ -4,9 +4,9 @@ import pino from "pino";
 import type { Load } from "../../../../common/contract.ts";
 import { openCore } from "../../../../server/wiring/core.ts";
 import { systemClock } from "../../../../server/base/lib/clock.ts";
-import { configIn } from "../../../support/head-config.ts";
-import { inventoryCommands } from "../../../support/inventory.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { configIn } from "../../../support/head/head-config.ts";
+import { inventoryCommands } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 const load: Load = { average: [0, 0, 0], runnable: 0, memoryAvailableBytes: 1, cpuBusy: 0 };
 

@@ -7,7 +7,7 @@ import { LoadLink } from "../../../../server/workload/balancer/load-link.ts";
 import { HeadAgent } from "../../../../server/workload/local-agent/head-agent.ts";
 import { prepareLaunch, versionOf } from "../../../../server/workload/local-agent/launch.ts";
 import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("without a C compiler, the agent's status and the log show what to do", async (t) => {
   const directory = temporaryDirectory(t);

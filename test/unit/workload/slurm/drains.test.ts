@@ -3,7 +3,7 @@ import { it } from "node:test";
 import type { JobRules } from "../../../../server/state/model/job-rules.ts";
 import type { SeenHold } from "../../../../server/state/model/slurm.ts";
 import { type DrainedNode, type HoldStore, SlurmDrains } from "../../../../server/workload/slurm/drains.ts";
-import { SlurmStates } from "../../../support/slurm-states.ts";
+import { SlurmStates } from "../../../support/slurm/slurm-states.ts";
 
 const drain = { atMs: 1, by: "root", evicts: false };
 const ours = "provision drain or reboot";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { mungeKeyFile } from "../../../../common/secrets.ts";
 import { checkFacts, type Joining } from "../../../../server/workload/slurm/external/checks.ts";
 import { readFacts } from "../../../../server/workload/slurm/external/probe.ts";
-import { anna, serveSlurmHead } from "../../../support/slurm-head.ts";
+import { anna, serveSlurmHead } from "../../../support/slurm/slurm-head.ts";
 
 const key = "k".repeat(32);
 const mungeKey = Buffer.from(key).toString("base64");

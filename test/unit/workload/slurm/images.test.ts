@@ -21,7 +21,7 @@ import {
   storeImage,
   type StoredImage,
   temporaryTree,
-} from "../../../support/image-trees.ts";
+} from "../../../support/images/image-trees.ts";
 
 const nodePart = emptyFiles("usr/sbin/munged", "usr/bin/scontrol", "usr/sbin/slurmd");
 const complete = { ...osRelease.rocky, ...nodePart, "usr/sbin/slurmctld": "" };

@@ -3,8 +3,8 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, readlinkSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { loginUnitScript } from "../../../support/slurm-logins.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { loginUnitScript } from "../../../support/slurm/slurm-logins.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 test("restricted logins precede the image's PAM modules, and are undone exactly", (t) => {
   const cwd = temporaryDirectory(t);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { contentOf } from "../../../../server/workload/slurm/site.ts";
-import { serveHead } from "../../../support/served-head.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
 
 const author = { user: "root", command: "slurm enable" };
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { PowerSaving, type SwitchPower } from "../../../../server/workload/slurm/power-saving.ts";
-import { SlurmStates } from "../../../support/slurm-states.ts";
+import { SlurmStates } from "../../../support/slurm/slurm-states.ts";
 
 type Result = Awaited<ReturnType<SwitchPower>>;
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { type SlurmLayout, slurmLayout } from "../../../../server/workload/slurm/layout.ts";
 import { prepareQueue } from "../../../../server/workload/slurm/queue.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 function headIn(directory: string, slurmDirectory?: string): SlurmLayout {
   const layout = slurmLayout({

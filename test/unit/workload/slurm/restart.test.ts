@@ -9,10 +9,10 @@ import type { Child } from "../../../../server/base/os/child.ts";
 import { machine } from "../../../../server/base/os/supervisor.ts";
 import { architectureNames, hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
 import { slurmComponent } from "../../../../server/wiring/programs.ts";
-import { writeFiles } from "../../../support/apt-repository.ts";
-import { anna, serveSlurmHead } from "../../../support/slurm-head.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
-import { until } from "../../../support/until.ts";
+import { writeFiles } from "../../../support/images/apt-repository.ts";
+import { anna, serveSlurmHead } from "../../../support/slurm/slurm-head.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { until } from "../../../support/general/until.ts";
 
 /** Stands in for the loader that runs Slurm's commands. They fail until the controller listens, and `stall` lets a query outlast it. */
 const commands = (directory: string): string => `#!/bin/sh

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { mungeKeyFile } from "../../../../common/secrets.ts";
 import { hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
-import { anna, serveSlurmHead, type SlurmHead } from "../../../support/slurm-head.ts";
+import { anna, serveSlurmHead, type SlurmHead } from "../../../support/slurm/slurm-head.ts";
 
 /** Enables Slurm, and publishes the configuration as if the controller had responded with it. */
 async function enabledHead(t: TestContext): Promise<SlurmHead> {

@@ -19,7 +19,7 @@ import { slurmNodeFiles } from "../../../../server/workload/slurm/node-files.ts"
 import { findPmix } from "../../../../server/workload/slurm/pmix.ts";
 import { readSite, textFile } from "../../../../server/workload/slurm/site.ts";
 import { readIfExists } from "../../../../server/base/os/files.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
 function headIn(t: TestContext) {
   const root = temporaryDirectory(t);

@@ -1,8 +1,8 @@
 import { test } from "node:test";
 import { slurmComponent } from "../../../../server/wiring/programs.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
-import { serveHead } from "../../../support/served-head.ts";
-import { until } from "../../../support/until.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
+import { until } from "../../../support/general/until.ts";
 
 test("one of two heads runs no controller while it has no majority", async (t) => {
   const { core } = await serveHead(t);

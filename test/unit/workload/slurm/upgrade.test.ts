@@ -11,12 +11,12 @@ import { saveLastGood } from "../../../../server/workload/slurm/last-good.ts";
 import { describeController, findPinned } from "../../../../server/workload/slurm/pinned-images.ts";
 import { sourceAmong } from "../../../../server/workload/slurm/source.ts";
 import { copyState } from "../../../../server/workload/slurm/upgrade/copy-state.ts";
-import { temporaryDirectory } from "../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { SlurmUpgradeUseCases } from "../../../../server/workload/slurm/upgrade/use-cases.ts";
-import { writeFiles } from "../../../support/apt-repository.ts";
-import { emptyFiles } from "../../../support/image-trees.ts";
-import { serveSlurmHead, type SlurmHead } from "../../../support/slurm-head.ts";
-import { until } from "../../../support/until.ts";
+import { writeFiles } from "../../../support/images/apt-repository.ts";
+import { emptyFiles } from "../../../support/images/image-trees.ts";
+import { serveSlurmHead, type SlurmHead } from "../../../support/slurm/slurm-head.ts";
+import { until } from "../../../support/general/until.ts";
 
 const at = (name: string): string => `${name}@20260101-0000000a`;
 const work = { reference: at("work"), slurmVersion: "24.11.5-1" };

@@ -7,7 +7,7 @@ import type { Ipv4 } from "../../../../../server/base/lib/ipv4.ts";
 import type { Mac } from "../../../../../server/base/lib/mac.ts";
 import type { Uuid } from "../../../../../server/state/model/machine-identity.ts";
 import { diagnose } from "../../../../../server/netboot/tracker/diagnosis.ts";
-import { kernelBytes, openBootRack } from "../../../../support/boot-rack.ts";
+import { kernelBytes, openBootRack } from "../../../../support/netboot/boot-rack.ts";
 
 type Rack = Awaited<ReturnType<typeof openBootRack>>;
 

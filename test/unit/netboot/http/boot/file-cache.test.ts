@@ -17,7 +17,7 @@ import { CachedFile } from "../../../../../server/netboot/http/boot/cached-file.
 import { FileCache } from "../../../../../server/netboot/http/boot/file-cache.ts";
 import type { OpenFile } from "../../../../../server/netboot/http/boot/open-file.ts";
 import { AppError } from "../../../../../server/base/lib/errors.ts";
-import { temporaryDirectory } from "../../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../../support/general/temporary.ts";
 
 /** A cache with a clock of its own, a day ahead of the files unless told otherwise: none of them is young. */
 function scene(t: TestContext, { cacheBytes = 1_000_000, aheadMs = 86_400_000, byKernel = true } = {}) {

@@ -6,7 +6,7 @@ import type { ClusterNode } from "../../../../../server/state/model/node.ts";
 import { ClusterFiles } from "../../../../../server/nodes/overlay/files/cluster-files.ts";
 import { overlayFiles } from "../../../../../server/nodes/overlay/files/overlay.ts";
 import { createTemplates } from "../../../../../server/base/template/engine.ts";
-import { temporaryDirectory } from "../../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../../support/general/temporary.ts";
 
 function node(number: number): ClusterNode {
   return {

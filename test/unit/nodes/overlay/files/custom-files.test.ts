@@ -6,7 +6,7 @@ import { type AppError, errorLocation } from "../../../../../server/base/lib/err
 import { ownersList, ownFiles } from "../../../../../server/nodes/overlay/files/custom-files.ts";
 import type { NodeView } from "../../../../../server/nodes/overlay/files/view.ts";
 import { createTemplates } from "../../../../../server/base/template/engine.ts";
-import { temporaryDirectory } from "../../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../../support/general/temporary.ts";
 
 const view: NodeView = {
   node: {

@@ -11,7 +11,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { temporaryDirectory } from "../../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../../support/general/temporary.ts";
 
 const script = join(import.meta.dirname, "../../../../../images/common/dracut/96provision/lay-overlay.sh");
 

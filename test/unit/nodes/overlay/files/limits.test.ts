@@ -13,7 +13,7 @@ import {
 import type { EffectiveSettings } from "../../../../../server/state/model/settings/settings.ts";
 import { limitFiles } from "../../../../../server/nodes/overlay/files/limits.ts";
 import { createTemplates } from "../../../../../server/base/template/engine.ts";
-import { temporaryDirectory } from "../../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../../support/general/temporary.ts";
 
 const templates = createTemplates(
   join(import.meta.dirname, "../../../../../templates/node"),

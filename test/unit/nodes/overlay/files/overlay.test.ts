@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import type { OverlayFile } from "../../../../../server/nodes/overlay/files/overlay-file.ts";
-import { fc } from "../../../../support/fast-check.ts";
+import { fc } from "../../../../support/general/fast-check.ts";
 import { AppError, errorLocation } from "../../../../../server/base/lib/errors.ts";
 import type { Ipv4 } from "../../../../../server/base/lib/ipv4.ts";
 import type { Mac } from "../../../../../server/base/lib/mac.ts";

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { fc } from "../../../../support/fast-check.ts";
+import { fc } from "../../../../support/general/fast-check.ts";
 import { checkFaults, readCluster } from "../../../../../server/state/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../../../server/state/inventory/file/write-cluster.ts";
 import { AppError, formatError } from "../../../../../server/base/lib/errors.ts";
 import type { Description } from "../../../../../server/state/model/description.ts";
 import { naturalOrder } from "../../../../../common/natural-order.ts";
-import { anyDescription } from "../../../../support/descriptions.ts";
+import { anyDescription } from "../../../../support/inventory/descriptions.ts";
 
 function sorted({ groups, nodes }: Description): unknown {
   const byName = (one: { name: string }, other: { name: string }) => naturalOrder(one.name, other.name);

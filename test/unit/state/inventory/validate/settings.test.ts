@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { storedErrors } from "../../../../../server/admin/api/inventory-flags.ts";
 import { formatError } from "../../../../../server/base/lib/errors.ts";
-import { fc } from "../../../../support/fast-check.ts";
+import { fc } from "../../../../support/general/fast-check.ts";
 import type { CheckedNode } from "../../../../../server/state/inventory/validate/inventory.ts";
 import type { Ipv4 } from "../../../../../server/base/lib/ipv4.ts";
 import type { Mac } from "../../../../../server/base/lib/mac.ts";
@@ -10,8 +10,8 @@ import { effectiveSettings } from "../../../../../server/state/model/settings/ef
 import { lineagesOf } from "../../../../../server/state/model/lineage.ts";
 import type { Group } from "../../../../../server/state/model/node.ts";
 import type { Settings } from "../../../../../server/state/model/settings/settings.ts";
-import { anySettings } from "../../../../support/settings.ts";
-import { testSite, validateInventory } from "../../../../support/inventory.ts";
+import { anySettings } from "../../../../support/inventory/settings.ts";
+import { testSite, validateInventory } from "../../../../support/inventory/inventory.ts";
 
 function nodeOf(index: number, settings: Settings | undefined, ...groups: string[]): CheckedNode {
   return {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errorLocation, formatError } from "../../../../../server/base/lib/errors.ts";
-import { fc } from "../../../../support/fast-check.ts";
+import { fc } from "../../../../support/general/fast-check.ts";
 import {
   effectiveSettings,
   mergedSettings,
@@ -13,8 +13,8 @@ import { lineagesOf } from "../../../../../server/state/model/lineage.ts";
 import type { ClusterNode, Group } from "../../../../../server/state/model/node.ts";
 import { parsePath, pathText, shapeAt } from "../../../../../server/state/model/settings/path.ts";
 import { readSettings, type Settings } from "../../../../../server/state/model/settings/settings.ts";
-import { nodeOf } from "../../../../support/dhcp-scene.ts";
-import { anySettings } from "../../../../support/settings.ts";
+import { nodeOf } from "../../../../support/dhcp/dhcp-scene.ts";
+import { anySettings } from "../../../../support/inventory/settings.ts";
 
 function layers(...settings: readonly Settings[]): SettingsLayer[] {
   return settings.map((each, index) => ({ settings: each, from: `layer ${index}` }));

@@ -14,15 +14,15 @@ import {
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test, type TestContext } from "node:test";
-import { fc } from "../../../../support/fast-check.ts";
+import { fc } from "../../../../support/general/fast-check.ts";
 import { LeaseLog } from "../../../../../server/state/store/leases/lease-log.ts";
 import type { Ipv4 } from "../../../../../server/base/lib/ipv4.ts";
 import { silentLog } from "../../../../../server/base/lib/log.ts";
 import type { Mac } from "../../../../../server/base/lib/mac.ts";
 import { AppError } from "../../../../../server/base/lib/errors.ts";
 import type { Lease } from "../../../../../server/state/model/node.ts";
-import { temporaryDirectory } from "../../../../support/temporary.ts";
-import { until } from "../../../../support/until.ts";
+import { temporaryDirectory } from "../../../../support/general/temporary.ts";
+import { until } from "../../../../support/general/until.ts";
 import { leaseFileHeader, lineOf } from "../../../../../server/state/store/leases/lease-lines.ts";
 
 function leaseOf(number: number, more: Partial<Lease> = {}): Lease {

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import type { Ipv4 } from "../../../../../../server/base/lib/ipv4.ts";
 import { dhcpServerFiles } from "../../../../../../server/nodes/overlay/files/network/dhcp-servers.ts";
 import { isPublic } from "../../../../../../server/nodes/overlay/files/public-part.ts";
-import { configIn } from "../../../../../support/head-config.ts";
-import { temporaryDirectory } from "../../../../../support/temporary.ts";
+import { configIn } from "../../../../../support/head/head-config.ts";
+import { temporaryDirectory } from "../../../../../support/general/temporary.ts";
 
 test("a node accepts only the head's offers, unless it may depend on another DHCP server", (t) => {
   const config = configIn(

@@ -3,7 +3,7 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileS
 import { basename, dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 import type { PlacedFile } from "../../../../../../server/nodes/overlay/files/network/resolved.ts";
-import { temporaryDirectory } from "../../../../../support/temporary.ts";
+import { temporaryDirectory } from "../../../../../support/general/temporary.ts";
 
 export const scripts = join(import.meta.dirname, "../../../../../../images/common/dracut/96provision");
 

@@ -1,0 +1,77 @@
+import assert from "node:assert/strict";
+import { createHash, generateKeyPairSync, randomBytes, X509Certificate } from "node:crypto";
+import { existsSync, realpathSync } from "node:fs";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+import { execa } from "execa";
+import { readIdentity } from "../../../agent/peers/verify.ts";
+import type { CertificateResponse, Membership } from "../../../common/membership.ts";
+import { replaceFile } from "../../../server/base/os/files.ts";
+import type { ClusterFile } from "./cluster-driver.ts";
+import type { Rack, RackHost } from "../network/netns.ts";
+import { temporaryDirectory } from "../general/temporary.ts";
+import { until } from "../general/until.ts";
+
+/** Runs the agent in another root file system, which has `directory` too. `command` starts cluster-driver.ts there. */
+type Inside = { directory: string; command: readonly string[]; settings: Partial<ClusterFile> };
+
+/**
+ * Boots the node `name` from the head at 10.77.0.1, and runs the real cluster services with the certificate that it gets. `head` is
+ * the directory of that head. `refresh` fetches the member list again.
+ */
+export async function startCertifiedAgent(
+  t: TestContext,
+  rack: Rack,
+  host: RackHost,
+  { name, head, inside }: { name: string; head: string; inside?: Inside },
+): Promise<{ refresh: () => Promise<void> }> {
+  const ask = async (path: string, bearer = "", body?: object): Promise<string> => {
+    const headers = ["-H", `Authorization: Bearer ${bearer}`, "-H", "Content-Type: application/json"];
+    const data = body === undefined ? [] : ["-d", JSON.stringify(body)];
+    const argv = ["curl", "-fsS", "-m", "50", ...headers, ...data, `http://10.77.0.1:8080${path}`];
+    return (await rack.exec(host, argv, { encoding: "latin1" })).stdout;
+  };
+  const script = await ask(`/boot/${host.mac.replaceAll(":", "-")}/script.ipxe`);
+  const overlay = new URL(/http\S+\/overlay/.exec(script)?.[0] ?? assert.fail(script)).pathname;
+  const token = /"token": ?"([0-9a-f.-]+)"/.exec(await ask(overlay))?.[1];
+  const secret = randomBytes(32).toString("hex");
+  await ask(`/node/${name}/credential`, token, {
+    credentialDigest: createHash("sha256").update(secret).digest("hex"),
+  });
+  const { publicKey, privateKey: key } = generateKeyPairSync("ec", {
+    namedCurve: "prime256v1",
+    publicKeyEncoding: { type: "spki", format: "pem" },
+    privateKeyEncoding: { type: "pkcs8", format: "pem" },
+  });
+  const pems = JSON.parse(
+    await ask(`/node/${name}/certificate`, secret, { publicKey }),
+  ) as CertificateResponse;
+  const claim = readIdentity(new X509Certificate(pems.certificate).subjectAltName) ?? assert.fail();
+  const program = join(head, "state/native/bin/mpmake");
+  await until("the head's native program", () => existsSync(program));
+  const directory = inside?.directory ?? temporaryDirectory(t);
+  const [file, socket] = [join(directory, "node.json"), join(directory, "node.sock")];
+  const write = async (): Promise<void> => {
+    const membership = JSON.parse(await ask(`/node/${name}/members`, secret)) as Membership;
+    const own = { ...claim, ...pems, key };
+    const content: ClusterFile = {
+      own,
+      membership,
+      program: realpathSync(program),
+      socket,
+      shared: [],
+      criu: "",
+      ...inside?.settings,
+    };
+    replaceFile(file, JSON.stringify(content), { mode: 0o600 });
+  };
+  await write();
+  const cgroups = ["sh", "-c", 'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"', "sh"];
+  const command = [...cgroups, process.execPath, join(import.meta.dirname, "cluster-driver.ts")];
+  const driver =
+    inside === undefined
+      ? rack.spawn(host, [...command, file], { stdio: "ignore" })
+      : execa("env", [...inside.command, file], { stdio: "ignore", reject: false });
+  await until(`the agent of ${name}`, () => existsSync(socket));
+  return { refresh: () => write().then(() => void process.kill(driver.pid ?? Number.NaN, "SIGHUP")) };
+}

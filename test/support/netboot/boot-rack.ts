@@ -1,0 +1,402 @@
+import assert from "node:assert/strict";
+import { cpSync, mkdirSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+import { BootAccess } from "../../../server/netboot/boot/access.ts";
+import { AddressBook } from "../../../server/netboot/boot/address-book.ts";
+import {
+  Admission,
+  type AdmissionLimits,
+  defaultTurnLimits,
+} from "../../../server/netboot/boot/admission.ts";
+import { createBooting } from "../../../server/netboot/boot/create.ts";
+import { bootUrls } from "../../../server/netboot/boot/boot-urls.ts";
+import { Credentials } from "../../../server/netboot/boot/credentials.ts";
+import { Exchanges } from "../../../server/netboot/boot/exchanges.ts";
+import { NodeInitrds } from "../../../server/netboot/boot/node-initrds.ts";
+import { SmallInitrdStore } from "../../../server/nodes/image/initrd/small-initrd-store.ts";
+import { Overlays } from "../../../server/netboot/boot/overlays.ts";
+import { defaultCacheTiming, RackCaches } from "../../../server/netboot/caches/rack-caches.ts";
+import type { RackCache } from "../../../server/state/model/rack-cache.ts";
+import { HeartbeatServer } from "../../../server/admin/node-api/heartbeat-server.ts";
+import {
+  defaultNodeFacingLimits,
+  nodeFacing,
+  type NodeFacingLimits,
+} from "../../../server/admin/node-api/node-app.ts";
+import {
+  type ConnectionLimits,
+  createBoundedServer,
+  defaultConnectionLimits,
+} from "../../../server/netboot/http/server.ts";
+import { BootStore } from "../../../server/state/store/boot-store.ts";
+import { IncidentStore } from "../../../server/state/store/incident-store.ts";
+import { StorageStore } from "../../../server/state/store/storage-store.ts";
+import { TrustStore } from "../../../server/state/store/trust-store.ts";
+import { JobRulesTable } from "../../../server/state/store/job-rules-table.ts";
+import { NodeValuesStore } from "../../../server/state/store/node-values-store.ts";
+import { OneTimeOrders } from "../../../server/state/store/one-time-orders.ts";
+import { WipeOrders } from "../../../server/state/store/wipe-orders.ts";
+import { SecretStore } from "../../../server/state/store/secret-store.ts";
+import type { Ipv4 } from "../../../server/base/lib/ipv4.ts";
+import type { Ipv6 } from "../../../server/base/lib/ipv6.ts";
+import { silentLog } from "../../../server/base/lib/log.ts";
+import { Rope } from "../../../server/base/lib/rope.ts";
+import type { ImageCatalog, ImageVersion } from "../../../server/state/model/image.ts";
+import { createTemplates } from "../../../server/base/template/engine.ts";
+import { CrashWatch } from "../../../server/netboot/tracker/crashes.ts";
+import { IncidentLog } from "../../../server/netboot/tracker/incidents.ts";
+import { RefusalLog } from "../../../server/netboot/tracker/refusal-log.ts";
+import { StorageWatch } from "../../../server/netboot/tracker/storage-watch.ts";
+import { Tracker } from "../../../server/netboot/tracker/tracker.ts";
+import { headTls } from "../../../server/nodes/trust/head-tls.ts";
+import { Registry } from "../../../server/nodes/trust/registry.ts";
+import { FastRebootUseCases } from "../../../server/nodes/rollouts/fast-reboots.ts";
+import { NodeTasks } from "../../../server/nodes/tasks/node-tasks.ts";
+import { ReportWatch } from "../../../server/admin/use-cases/report-watch.ts";
+import { NodeReportUseCases } from "../../../server/admin/use-cases/node-reports.ts";
+import { openInventory } from "../inventory/inventory.ts";
+import { temporaryDirectory } from "../general/temporary.ts";
+
+export const kernelBytes = Buffer.from("kernel".repeat(1000));
+
+/** A head's boot path with a real database and real HTTP on loopback; one node `n1` and one image. */
+export async function openBootRack(
+  t: TestContext,
+  state = temporaryDirectory(t),
+  options: {
+    limits?: Partial<NodeFacingLimits>;
+    connections?: Partial<ConnectionLimits>;
+    turns?: Partial<AdmissionLimits>;
+    /** The head's clock is so much ahead of the files' times: none of them is young. */
+    aheadMs?: number;
+    /** Every node's own files; a text with its boot token unless told otherwise. */
+    overlay?: Buffer;
+    /** The time by which turns are counted. */
+    elapsedMs?: () => number;
+    /** The rack cache of n1's network. The test starts the checks with `caches.start()`. */
+    cache?: RackCache;
+    cacheTiming?: Partial<typeof defaultCacheTiming>;
+    /** True if the head accepts heartbeats on UDP. */
+    heartbeats?: boolean;
+    smallInitrds?: boolean;
+    /** The HTTP port, for a head that restarts. */
+    port?: number;
+    /** The BMCs. By default, nodes have none. */
+    power?: ConstructorParameters<typeof FastRebootUseCases>[1];
+  } = {},
+) {
+  const { inventory, directory, database } = await openInventory(state, {
+    images: ["debian-13", "debian-13:canary"],
+  });
+  if (directory.byName("n1") === undefined) {
+    await inventory.addNodes({
+      range: "n1",
+      macs: ["52:54:00:00:00:01", "52:54:00:00:01:01"],
+      ip: "10.0.1.11",
+      kernelArguments: ["own=1"],
+    });
+  }
+  const files = join(state, "files");
+  mkdirSync(files, { recursive: true });
+  writeFileSync(join(files, "vmlinuz"), kernelBytes);
+  writeFileSync(join(files, "initrd.img"), "initrd");
+  writeFileSync(join(files, "snponly.efi"), "loader");
+  const templates = join(state, "templates");
+  cpSync(join(import.meta.dirname, "../../../templates/ipxe"), templates, { recursive: true });
+  const grubTemplates = join(import.meta.dirname, "../../../templates/grub");
+  const pxelinuxTemplates = join(import.meta.dirname, "../../../templates/pxelinux");
+  const image: ImageVersion = {
+    name: "debian-13",
+    version: "20260101-00000000",
+    architecture: "amd64",
+    root: join(files, "rootfs"),
+    kernel: join(files, "vmlinuz"),
+    initrd: join(files, "initrd.img"),
+    kernelVersion: "6.12",
+    kernelArguments: ["rw"],
+    builtAtMs: 0,
+    inputsDigest: "0".repeat(64),
+    current: true,
+    tags: ["current"],
+    bytes: 1,
+  };
+  const images = new Map([["debian-13", image]]);
+  const catalog: ImageCatalog = {
+    find: (reference) =>
+      images.get(reference) ??
+      [...images.values()].find(({ name, version }) => reference === `${name}@${version}`),
+    list: () => [...images.values()],
+    unreadable: () => [],
+  };
+  const { aheadMs = 0 } = options;
+  const clock = { nowMs: () => Date.now() + aheadMs };
+  const store = new BootStore(database, { bootsKept: () => 20 });
+  const tracker: Tracker = new Tracker({
+    directory,
+    store,
+    clock,
+    log: silentLog,
+    onOffered: (event, node) => addresses.observe(event, node),
+  });
+  await tracker.load();
+  const refusals = new RefusalLog({
+    record: tracker.record,
+    subjectOf: (node) => tracker.subjectOf(node),
+    clock,
+    log: silentLog,
+  });
+  const addresses = new AddressBook({
+    directory,
+    store: new NodeValuesStore(database, "node_addresses"),
+    networks: ["10.0.1.0", "127.0.0.0"].map((base) => ({ subnet: { base: base as Ipv4, bits: 24 } })),
+    ipv6: "fd77::1" as Ipv6,
+    phaseOf: (node) => tracker.stateOf(node).phase,
+    discovered: (mac) => tracker.machineAt(mac),
+    log: silentLog,
+  });
+  await addresses.load();
+  const access = new BootAccess({
+    addresses,
+    // Tests connect from 127.0.0.1 in the name of any node.
+    natAddresses: [{ base: "127.0.0.1" as Ipv4, bits: 32 }],
+    isHeadAddress: (address) => address === "10.0.1.1",
+    stateOf: (node) => tracker.stateOf(node),
+    refuse: refusals.record,
+    clock,
+  });
+  const credentials = new Credentials(new SecretStore(database));
+  await credentials.load();
+  const exchanges = new Exchanges({
+    directory,
+    store: new NodeValuesStore(database, "node_exchanges"),
+    requireTls: false,
+  });
+  await exchanges.load();
+  const server = createBoundedServer(() => undefined, { ...defaultConnectionLimits, ...options.connections });
+  server.listen(options.port ?? 0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const urls = bootUrls("127.0.0.1", port);
+  const urls6 = bootUrls("::1", port);
+  const network = {
+    subnet: { base: "10.0.1.0" as Ipv4, bits: 24 },
+    ...(options.cache && { cache: options.cache }),
+  };
+  const smallInitrds = new SmallInitrdStore(join(state, "initrds"), silentLog, () => performance.now());
+  const initrds = new NodeInitrds({
+    config: { smallInitrds: options.smallInitrds ?? true, kernelArguments: [] },
+    directory,
+    store: new NodeValuesStore(database, "node_initrds"),
+    files: smallInitrds,
+    log: silentLog,
+  });
+  await initrds.load();
+  const caches: RackCaches = new RackCaches({
+    smallInitrdOf: (node, booted) => initrds.upcoming(node, booted),
+    networks: [network],
+    headAddress: "127.0.0.1",
+    nodes: directory.nodes,
+    planner: () => bootPlans.planner(),
+    log: silentLog,
+    timing: { ...defaultCacheTiming, ...options.cacheTiming },
+  });
+  const { bootPlans, bootQueue, bootScripts } = createBooting({
+    oneTimeOrders: new OneTimeOrders(new NodeValuesStore(database, "one_time_boots")),
+    caches,
+    initrds,
+    directory,
+    nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
+    credentials,
+    access,
+    exchanges,
+    urls: { ipv4: urls, ipv6: urls6 },
+    clock,
+    catalog,
+    templates: {
+      ipxe: createTemplates(templates),
+      grub: createTemplates(grubTemplates),
+      pxelinux: createTemplates(pxelinuxTemplates),
+    },
+    record: tracker.record,
+    admission: new Admission({ ...defaultTurnLimits, machines: 64, ...options.turns }),
+    elapsedMs: options.elapsedMs ?? (() => performance.now()),
+    image: "debian-13",
+    kernelArguments: ["site=1"],
+    rebootsByDefault: false,
+    rootArgument: ({ root }) => `nfs4:10.0.1.1:${root}:ro,vers=4.1`,
+  });
+  const storageStore = new StorageStore(database);
+  const wipeOrders = new WipeOrders(storageStore);
+  const storage = new StorageWatch({
+    store: storageStore,
+    record: tracker.record,
+    subjectOf: (node) => tracker.subjectOf(node),
+    clock,
+    log: silentLog,
+  });
+  const jobRules = new JobRulesTable(new NodeValuesStore(database, "job_rules"));
+  await jobRules.load();
+  const registry = new Registry({
+    store: new TrustStore(database),
+    nodes: directory.nodes,
+    jobRules: jobRules.of,
+    inputs: () => [directory.revision(), jobRules.revision()],
+    groupsOf: ({ groups }) => groups,
+    head: { name: "head", address: "10.0.1.1" as Ipv4 },
+    users: { uidMin: 1000, uidMax: 60_000 },
+    rootJobs: false,
+  });
+  await registry.load();
+  const fastReboots = new FastRebootUseCases(
+    { directory, tracker, jobRules, wipeOrders, bootScripts, access, addresses },
+    options.power ?? ({ driverOf: () => undefined } as never),
+    clock,
+  );
+  fastReboots.resume();
+  const elapsedMs = options.elapsedMs ?? (() => performance.now());
+  const incidents = new IncidentLog({ store: new IncidentStore(database), tracker, clock, elapsedMs });
+  const storedMilestone = store.lastMilestone.bind(store);
+  const crashes = new CrashWatch({
+    directory,
+    tracker,
+    incidents,
+    storedMilestone,
+    clock,
+    elapsedMs,
+    log: silentLog,
+  });
+  const tasks = new NodeTasks(tracker);
+  const reportWatch = new ReportWatch();
+  const nodeReports = new NodeReportUseCases(
+    {
+      fastReboots,
+      reportWatch,
+      initrds,
+      tasks,
+      incidents,
+      crashes,
+      directory,
+      tracker,
+      storage,
+      jobRules,
+      wipeOrders,
+      credentials,
+      access,
+      addresses,
+      registry,
+      liveUpdates: { reported: async () => undefined },
+      nextBoots: { obstacles: async () => new Map() },
+      frontend: { connectionsOf: () => undefined },
+      slurm: { jobsOn: () => undefined, holdOn: () => undefined },
+      nodeChecks: { reported: () => [], heard: () => undefined },
+      healthDrains: { failed: async () => undefined },
+    },
+    clock,
+  );
+  const heartbeats = new HeartbeatServer({ directory, credentials, nodeReports, refusals, registry, clock });
+  if (options.heartbeats === true)
+    await heartbeats.start([{ device: "lo", address: "127.0.0.1" as Ipv4, port }]);
+  const overlays = new Overlays({
+    initrds,
+    credentials,
+    access,
+    addresses,
+    exchanges,
+    scriptedImage: (node) => bootPlans.scriptedImage(node),
+    publicArchive: (_, { bootId }) => new Rope([Buffer.from(`boot=${bootId}`)]),
+    secretArchive: async (_, token) => new Rope([options.overlay ?? Buffer.from(`token=${token}`)]),
+  });
+  const nodes = nodeFacing(
+    {
+      registry,
+      nodeReports,
+      heartbeats,
+      directory,
+      credentials,
+      access,
+      refusals,
+      catalog,
+      bootPlans,
+      bootQueue,
+      bootScripts,
+      caches,
+      initrds,
+      tracker,
+      clock,
+      record: tracker.record,
+      log: silentLog,
+      loaderPlaces: () => [files],
+      exchanges,
+      acceptTls: headTls(registry),
+      identities: { challenge: () => assert.fail("this rack has no TPMs") },
+      overlays,
+    },
+    { ...defaultNodeFacingLimits, cacheBytes: 1024 * 1024, ...options.limits },
+  );
+  nodes.watch(server);
+  server.on("request", nodes.listener);
+  const close = async (): Promise<void> => {
+    server.closeAllConnections();
+    server.close();
+    await caches.stop();
+    heartbeats.stop();
+    await incidents.flush();
+    await tracker.stop();
+    await credentials.stop();
+    await addresses.stop();
+    await smallInitrds.stop();
+    await initrds.stop();
+    await database.close();
+  };
+  /** As kill -9: what was not on the disk yet is gone. The database is given up, or no other head could open it. */
+  const kill = async (): Promise<void> => {
+    server.closeAllConnections();
+    server.close();
+    heartbeats.stop();
+    await database.close();
+  };
+  const node = directory.byName("n1");
+  if (node === undefined) throw new Error("n1 is missing");
+  return {
+    base: urls.base,
+    urls,
+    bootPlans,
+    bootQueue,
+    bootScripts,
+    caches,
+    initrds,
+    directory,
+    inventory,
+    tracker,
+    store,
+    credentials,
+    access,
+    reportWatch,
+    addresses,
+    exchanges,
+    overlays,
+    registry,
+    clock,
+    catalog,
+    images,
+    image,
+    files,
+    state,
+    node,
+    counters: nodes.counters,
+    storage,
+    wipeOrders,
+    jobRules,
+    nodeReports,
+    tasks,
+    heartbeats,
+    fastReboots,
+    incidents,
+    templates,
+    close,
+    kill,
+  };
+}
