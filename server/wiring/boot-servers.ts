@@ -14,7 +14,7 @@ import { UpdateChannel } from "../admin/node-api/update-channel.ts";
 import { noteHttpContacts } from "../netboot/http/contacts.ts";
 import { defaultNodeFacingLimits, nodeFacing } from "../admin/node-api/node-app.ts";
 import { createDeviceHttpServer } from "../netboot/http/server.ts";
-import { monotonicClock, systemClock as clock } from "../base/lib/clock.ts";
+import { type ClockStepListener, monotonicClock, systemClock as clock } from "../base/lib/clock.ts";
 import { type Ip, prefixOf } from "../base/lib/ipv6.ts";
 import type { Log } from "../base/lib/log.ts";
 import { placesOfLoader } from "../state/model/arch.ts";
@@ -169,7 +169,11 @@ export function tftpComponent(core: Core, dhcp: DhcpServer | undefined, log: Log
   };
 }
 
-export function dhcp6Component(core: Core, mac: Dhcp6ServerOptions["mac"], log: Log): Component {
+export function dhcp6Component(
+  core: Core,
+  mac: Dhcp6ServerOptions["mac"],
+  log: Log,
+): Component & ClockStepListener {
   const { config } = core;
   const { interface: device, ipv6 } = config;
   const server = createDhcp6Server({
@@ -209,7 +213,7 @@ function ipv6Site({ config, loaderFor, urls6: urls, directory }: Core): Dhcp6Ser
   };
 }
 
-export function proxyDhcpComponent(core: Core, log: Log): Component {
+export function proxyDhcpComponent(core: Core, log: Log): Component & ClockStepListener {
   const { config, urls } = core;
   const { ports } = config;
   const { mode } = config.dhcp;
@@ -217,7 +221,7 @@ export function proxyDhcpComponent(core: Core, log: Log): Component {
   const detail =
     endpoint(config, ports.bootServer) +
     (mode === "proxy" ? `, and port ${ports.dhcp} (boot information only, no addresses)` : "");
-  const component: Component = {
+  const component = {
     name: "proxy-dhcp",
     ...server,
     status: () => ({ detail, counters: server.counters() }),

@@ -10,7 +10,7 @@ import { checkMachine } from "../state/config/machine.ts";
 import type { ActiveHead } from "../standby/member.ts";
 import type { Pair } from "../standby/pair.ts";
 import { createSocketHttpServer } from "../netboot/http/server.ts";
-import { onClockStep, systemClock as clock, watchClock } from "../base/lib/clock.ts";
+import { type ClockStep, systemClock as clock, watchClock } from "../base/lib/clock.ts";
 import { messageOf, toErrorDetail } from "../base/lib/errors.ts";
 import type { Log } from "../base/lib/log.ts";
 import { summarizeErrors } from "../state/model/inventory-errors.ts";
@@ -42,6 +42,8 @@ import {
   proxyDhcpComponent,
   tftpComponent,
 } from "./boot-servers.ts";
+import { RateLimiters } from "../admin/api/rate-limiters.ts";
+import { clockStepListeners } from "./clock-steps.ts";
 import { type Core, openCore } from "./core.ts";
 import { createManagement } from "./management.ts";
 import { natComponent, serverComponents } from "./network-servers.ts";
@@ -82,8 +84,13 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
     options;
   const link = new InterfaceMonitor(config, log);
   if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
-  const stopWatchingClock = watchClock();
-  const core = await openCore(config, { log, purpose: "serve", searchPath, restart, active, pair });
+  const clockWatch = watchClock();
+  const core = await openCore(config, { log, purpose: "serve", searchPath, restart, active, pair }).catch(
+    (error: unknown) => {
+      clockWatch.stop();
+      throw error;
+    },
+  );
   const { accounts, database, directory, frontend, leaseLog, tracker, useCases } = core;
   const nfs = createNfsServer({
     config,
@@ -94,8 +101,10 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
     reachable: () => link.usable(),
     searchPath,
   });
+  const rateLimiters = new RateLimiters();
   const networkApp = createNetworkApp(useCases, log, {
-    pages: createDashboard(useCases, log),
+    pages: createDashboard(useCases, log, { limiters: rateLimiters }),
+    limiters: rateLimiters,
     adapter: unversionedRoutes,
   });
   // The other head's address or port may be unavailable on this machine, which must not prevent a takeover.
@@ -109,6 +118,8 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
     config.dhcp.mode === "proxy"
       ? undefined
       : createAddressServer(core, management.nodeStore, log, (mac) => link.hasMac(mac));
+  const dhcp6 = dhcp6Component(core, () => link.network.macs[config.interface], log);
+  const proxyDhcp = proxyDhcpComponent(core, log);
   const slurm = slurmComponent(core, searchPath, log);
   const agent = agentComponents(core, searchPath, log);
   const recovery = recoveryComponent(core, log);
@@ -167,8 +178,8 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
       ...[
         httpComponent(core, dhcp, log),
         tftpComponent(core, dhcp, log),
-        dhcp6Component(core, () => link.network.macs[config.interface], log),
-        proxyDhcpComponent(core, log),
+        dhcp6,
+        proxyDhcp,
         ...(dhcp === undefined ? [] : [dhcpComponent(config, dhcp, log)]),
       ].map((component) => boundToInterface(component, link, log)),
       ...(core.caches.isInUse ? [componentOf("caches", core.caches)] : []),
@@ -189,7 +200,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
   );
   const running: RunningHead = {
     startedAtMs: clock.nowMs(),
-    leases: () => (dhcp?.leases() ?? []).concat(management.leases()),
+    leases: () => (dhcp?.leases() ?? []).concat(management.dhcp?.leases() ?? []),
     leaseHolder: (ip) => dhcp?.leaseHolder(ip),
     listener: listener.status,
     hasStarted: () => components.hasStarted,
@@ -206,20 +217,22 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
     isUnchecked: (problem) => components.isUnchecked(problem),
   };
   core.setRunning(running);
-  onClockStep(({ byMs, move }) => {
+  const onClockStep = ({ byMs, move }: ClockStep): void => {
     running.startedAtMs = move(running.startedAtMs);
     log.warn(
       { seconds: Math.round(byMs / 1000) },
       `the system clock was set ${byMs < 0 ? "back" : "forward"}`,
     );
-  });
+  };
+  const listeners = { rateLimiters, managementDhcp: management.dhcp, dhcp, dhcp6, proxyDhcp };
+  clockWatch.notify([...clockStepListeners(core, listeners), { onClockStep }]);
   return {
     start: async () => {
       await components.start(core.close);
       void logInvalidInventory(useCases, log);
     },
     stop: async () => {
-      stopWatchingClock();
+      clockWatch.stop();
       await components.stop();
       await core.close();
     },

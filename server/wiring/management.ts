@@ -4,7 +4,7 @@ import { messageOf } from "../base/lib/errors.ts";
 import { formatSubnet } from "../base/lib/ipv4.ts";
 import type { Log } from "../base/lib/log.ts";
 import type { LeaseStore } from "../netboot/dhcp/lease-writer.ts";
-import { createDhcpServer } from "../netboot/dhcp/server.ts";
+import { createDhcpServer, type DhcpServer } from "../netboot/dhcp/server.ts";
 import { byMacOnly, managementDhcpConfig, splitLeaseStore } from "../network-services/management/dhcp.ts";
 import {
   firewallOwner,
@@ -20,7 +20,6 @@ import { boundToInterface } from "../state/host/interface-binding.ts";
 import { InterfaceMonitor } from "../state/host/interface-monitor.ts";
 import { optionalComponent } from "../state/host/optional-component.ts";
 import { findServerProgram, requireServerProgram } from "../state/host/server-programs.ts";
-import type { Lease } from "../state/model/node.ts";
 import { dhcpComponent } from "./boot-servers.ts";
 import type { Core } from "./core.ts";
 import { dnsComponent } from "./network-servers.ts";
@@ -32,7 +31,7 @@ type Management = {
   firewall: Component[];
   /** These start after the nodes' servers. None of them stops the head if it fails. */
   servers: Component[];
-  leases: () => readonly Lease[];
+  dhcp: DhcpServer | undefined;
 };
 
 /** Creates the components of the management network. They follow their own interface, independently of that of the nodes. */
@@ -49,7 +48,7 @@ export function createManagement(
       nodeStore: store,
       firewall: [],
       servers: [leftoverFirewall(config, searchPath, log)],
-      leases: () => [],
+      dhcp: undefined,
     };
   const stores = splitLeaseStore(store, management.subnet);
   const dhcpConfig = managementDhcpConfig(config, management);
@@ -84,7 +83,7 @@ export function createManagement(
       { name: "management-interface", start: async () => link.start(), stop: async () => link.stop() },
       ...servers.map((component) => boundToInterface(component, link, log)),
     ],
-    leases: dhcp.leases,
+    dhcp,
   };
 }
 

@@ -1,13 +1,12 @@
 import type { RequestListener } from "node:http";
 import type { Request, RequestHandler } from "express";
-import { ipKeyGenerator, MemoryStore, rateLimit } from "express-rate-limit";
-import { onClockStep } from "../../base/lib/clock.ts";
-import { AppError } from "../../base/lib/errors.ts";
+import { ipKeyGenerator } from "express-rate-limit";
 import { limits } from "../../base/lib/limits.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { Caller } from "../../state/model/access.ts";
 import type { UseCases } from "../use-cases/use-cases.ts";
 import { tokenCaller } from "./authentication.ts";
+import { RateLimiters } from "./rate-limiters.ts";
 import type { AdapterRoutes } from "./route.ts";
 import { createApi } from "./server.ts";
 
@@ -19,6 +18,7 @@ export type NetworkAppOptions = {
   pages?: RequestListener;
   adapter?: AdapterRoutes;
   rates?: RequestRates;
+  limiters?: RateLimiters;
 };
 
 const defaultRates: RequestRates = {
@@ -30,14 +30,14 @@ const defaultRates: RequestRates = {
 export function createNetworkApp(
   useCases: UseCases,
   log: Log,
-  { pages, adapter, rates = defaultRates }: NetworkAppOptions = {},
+  { pages, adapter, rates = defaultRates, limiters = new RateLimiters() }: NetworkAppOptions = {},
 ): RequestListener {
   const identify = (request: Request): Caller => tokenCaller(request, useCases.tokens);
   const api = createApi(useCases, log, adapter, {
     kind: "tcp",
     identify,
-    guard: guard(identify, rates),
-    throttle: limiter(rates.perToken, "requests", (request) => identify(request).name),
+    guard: guard(identify, rates, limiters),
+    throttle: limiters.create(rates.perToken, "requests", (request) => identify(request).name),
   });
   return (request, response) => {
     const isApi = /^\/(?:api|metrics)(?:[/?]|$)/i.test(request.url ?? "");
@@ -46,8 +46,12 @@ export function createNetworkApp(
 }
 
 /** Rejects requests without a valid token. Failures have their own limit, so that they cannot lock out a valid caller at the same address. */
-function guard(identify: (request: Request) => Caller, rates: RequestRates): RequestHandler {
-  const perAddress = limiter(rates.unauthenticated, "requests without a valid token", (request) =>
+function guard(
+  identify: (request: Request) => Caller,
+  rates: RequestRates,
+  limiters: RateLimiters,
+): RequestHandler {
+  const perAddress = limiters.create(rates.unauthenticated, "requests without a valid token", (request) =>
     ipKeyGenerator(request.ip ?? ""),
   );
   return (request, response, next) => {
@@ -60,30 +64,4 @@ function guard(identify: (request: Request) => Caller, rates: RequestRates): Req
     }
     return next();
   };
-}
-
-/** Returns a handler that fails with AppError("rate-limited") after `limit` requests per minute with the same key. */
-export function limiter(
-  limit: number,
-  what: string,
-  keyGenerator: (request: Request) => string,
-): RequestHandler {
-  const store = new MemoryStore();
-  // The store ends its windows by the system time, so a client would stay locked out after the clock is set back.
-  onClockStep(() => void store.resetAll());
-  return rateLimit({
-    store,
-    windowMs: 60_000,
-    limit,
-    keyGenerator,
-    standardHeaders: "draft-7",
-    legacyHeaders: false,
-    validate: false,
-    handler: (_request, _response, next) =>
-      next(
-        new AppError("rate-limited", `more than ${limit} ${what} in one minute`, {
-          hint: "retry in a minute",
-        }),
-      ),
-  });
 }

@@ -1,7 +1,7 @@
 import type { RequestListener } from "node:http";
 import express, { type Request, type RequestHandler, Router } from "express";
 import { ipKeyGenerator } from "express-rate-limit";
-import { limiter } from "../api/network-app.ts";
+import { RateLimiters } from "../api/rate-limiters.ts";
 import { errorHandler } from "../../netboot/http/problem.ts";
 import { withoutIdleLimit } from "../../netboot/http/idle-limit.ts";
 import { AppError, httpStatusOf } from "../../base/lib/errors.ts";
@@ -24,22 +24,28 @@ import { requireCsrfToken, requireSameOrigin, SessionCookies } from "./sessions.
 import { renderRegions } from "./templates.ts";
 import { type Values, valuesOf } from "./text.ts";
 
-type Deps = { useCases: UseCases; log: Log; sessions: SessionCookies; live: LivePages };
+type Deps = {
+  useCases: UseCases;
+  log: Log;
+  sessions: SessionCookies;
+  live: LivePages;
+  limiters: RateLimiters;
+};
 
 /** Creates the dashboard. Only its assets and the login are available without a session. */
 export function createDashboard(
   useCases: UseCases,
   log: Log,
-  { live = new LivePages(log) }: Partial<Pick<Deps, "live">> = {},
+  { live = new LivePages(log), limiters = new RateLimiters() }: Partial<Pick<Deps, "live" | "limiters">> = {},
 ): RequestListener {
   const sessions = new SessionCookies(useCases.logins.sessions);
-  const deps = { useCases, log, sessions, live };
+  const deps = { useCases, log, sessions, live, limiters };
   // The open pages of a session that has ended reload, and then show the login.
   useCases.logins.onEnd(() => live.refresh());
   const app = express();
   app.use(dropSlowReaders, securityHeaders, serveAssets);
   app.use(
-    limiter(
+    limiters.create(
       limits.requestsPerMinute,
       "requests",
       (request) => sessions.of(request)?.id ?? addressKey(request),
@@ -69,9 +75,9 @@ function requireSession(request: Request, sessions: SessionCookies): Session {
   return session;
 }
 
-function loginRoutes({ useCases: { logins }, sessions, log }: Deps): Router {
+function loginRoutes({ useCases: { logins }, sessions, limiters, log }: Deps): Router {
   const router = Router();
-  const failures = limiter(limits.failedLoginsPerMinute, "failed logins", addressKey);
+  const failures = limiters.create(limits.failedLoginsPerMinute, "failed logins", addressKey);
   router.get("/login", (request, response) => {
     const code = valuesOf(request.query)("code");
     if (code === "" && sessions.of(request) !== undefined) return response.redirect(303, "/");

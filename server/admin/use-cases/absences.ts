@@ -1,5 +1,5 @@
 import { formatRoundedDuration } from "../../../common/time.ts";
-import { onClockStep } from "../../base/lib/clock.ts";
+import type { ClockStep } from "../../base/lib/clock.ts";
 import { courseOf, type Progress, progressAfter } from "../../netboot/tracker/boot-progress.ts";
 import { currentWait } from "../../netboot/tracker/node-findings.ts";
 import type { RecordedEvent } from "../../state/model/boot-record.ts";
@@ -23,9 +23,10 @@ export class Absences {
 
   constructor(deps: UseCaseDeps) {
     this.#deps = deps;
-    onClockStep(({ move }) => {
-      for (const progress of this.#progress.values()) if (progress) progress.atMs = move(progress.atMs);
-    });
+  }
+
+  onClockStep({ move }: ClockStep): void {
+    for (const progress of this.#progress.values()) if (progress) progress.atMs = move(progress.atMs);
   }
 
   observe(nodeId: number, recorded: RecordedEvent): void {

@@ -1,4 +1,4 @@
-import { systemClock } from "../../base/lib/clock.ts";
+import { type ClockStep, systemClock } from "../../base/lib/clock.ts";
 import { RepeatedWork } from "../../base/lib/repeated-work.ts";
 import { mapInSlices } from "../../base/lib/steps.ts";
 import { every } from "../../base/os/every.ts";
@@ -34,6 +34,10 @@ export class ProblemList {
     this.updates = new UpdateSurvey(deps);
     this.#absences = new Absences(deps);
     this.#obstacleSearch = new RepeatedWork(deps.log, "cannot check the next boots of nodes");
+  }
+
+  onClockStep(step: ClockStep): void {
+    this.#absences.onClockStep(step);
   }
 
   /** Starts to follow boots and updates. */

@@ -1,5 +1,5 @@
 import type { Load } from "../../../common/contract.ts";
-import { onClockStep, systemClock } from "../../base/lib/clock.ts";
+import { type ClockStep, systemClock } from "../../base/lib/clock.ts";
 import { reconcile } from "../../base/lib/reconcile.ts";
 import { inBatches, pollSockets } from "../../base/lib/steps.ts";
 import { inherited } from "../../state/model/inherited.ts";
@@ -62,7 +62,10 @@ export class RackUseCases {
   constructor(deps: UseCaseDeps, problems: ProblemList) {
     this.#deps = deps;
     this.#problems = problems;
-    onClockStep(({ move }) => this.#history.moveTimes(move));
+  }
+
+  onClockStep({ move }: ClockStep): void {
+    this.#history.moveTimes(move);
   }
 
   /** Starts to sample the load. */

@@ -18,14 +18,18 @@ export type ClockStep = {
   move: (atMs: number) => number;
 };
 
+/**
+ * An object that holds times of `systemClock` and compares them later. Its method moves them, and must not throw.
+ * `server/wiring/clock-steps.ts` lists these objects.
+ */
+export type ClockStepListener = { onClockStep: (step: ClockStep) => void };
+
 /** A smaller difference between the two clocks is not treated as a step. */
 const smallestStepMs = 1000;
 const checkEveryMs = 100;
 
-type Listener = (step: ClockStep) => void;
-
 /** The state of `watchClock`. `offsetMs` is the system time minus the monotonic time at the last check. */
-let watch: { offsetMs: number; listeners: Listener[] } | undefined;
+let watch: { offsetMs: number } | undefined;
 
 /**
  * Counts from 1970-01-01 UTC. Use it for times that are shown or stored. While `watchClock` runs, a step takes effect only together with
@@ -40,34 +44,42 @@ export const systemClock: Clock = {
   },
 };
 
-/**
- * Calls `listener` after each step of the system time, until the head stops. An object that holds times of `systemClock` and compares
- * them later moves them there. The listener must not throw. In a process without a running head, this function does nothing.
- */
-export function onClockStep(listener: Listener): void {
-  watch?.listeners.push(listener);
-}
+export type ClockWatch = {
+  /** Calls the listeners after each step. A step since the start of the watch is reported too. */
+  notify: (listeners: readonly ClockStepListener[]) => void;
+  stop: () => void;
+};
 
-/** Watches for steps of the system time, until the returned function is called. The head calls this before it creates its objects. */
-export function watchClock(): () => void {
+/** Starts to watch for steps of the system time. The head calls this before it creates the listeners, which read `systemClock`. */
+export function watchClock(): ClockWatch {
   let startedAtMs = Date.now();
-  const own: typeof watch = { offsetMs: startedAtMs - monotonicClock.nowMs(), listeners: [] };
+  const own = { offsetMs: startedAtMs - monotonicClock.nowMs() };
   watch = own;
-  const timer = setInterval(() => {
+  let timer: NodeJS.Timeout | undefined;
+
+  function check(listeners: readonly ClockStepListener[]): void {
     const beforeMs = monotonicClock.nowMs();
     const offsetMs = Date.now() - beforeMs;
     // A pause of the process between the two readings would look like a step.
     if (monotonicClock.nowMs() - beforeMs > checkEveryMs) return;
-    const [byMs, formerStartMs] = [Math.round(offsetMs - own.offsetMs), startedAtMs];
+    const byMs = Math.round(offsetMs - own.offsetMs);
     own.offsetMs = offsetMs;
     if (Math.abs(byMs) < smallestStepMs) return;
+    const formerStartMs = startedAtMs;
     startedAtMs += byMs;
     const move = (atMs: number): number =>
       atMs >= formerStartMs ? atMs + byMs : Math.min(atMs, formerStartMs + byMs);
-    for (const listener of own.listeners) listener({ byMs, move });
-  }, checkEveryMs).unref();
-  return () => {
-    clearInterval(timer);
-    if (watch === own) watch = undefined;
+    for (const listener of listeners) listener.onClockStep({ byMs, move });
+  }
+
+  return {
+    notify: (listeners) => {
+      clearInterval(timer);
+      timer = setInterval(check, checkEveryMs, listeners).unref();
+    },
+    stop: () => {
+      clearInterval(timer);
+      if (watch === own) watch = undefined;
+    },
   };
 }

@@ -1,4 +1,4 @@
-import { onClockStep } from "../../base/lib/clock.ts";
+import type { ClockStep } from "../../base/lib/clock.ts";
 import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import { type Ipv4, isIpv4, type Subnet } from "../../base/lib/ipv4.ts";
 import { type Ip, type Ipv6, ipv6ToBytes, isLinkLocal, parseIpv6, prefixOf } from "../../base/lib/ipv6.ts";
@@ -56,13 +56,14 @@ export class AddressBook {
       log: deps.log,
       failure: "cannot save the addresses of nodes",
     });
-    onClockStep(({ move }) => {
-      for (const [id, seen] of this.#seen) {
-        if (seen.bootedAtMs === undefined) continue;
-        this.#seen.set(id, { ...seen, bootedAtMs: move(seen.bootedAtMs) });
-        this.#writer.changed(id);
-      }
-    });
+  }
+
+  onClockStep({ move }: ClockStep): void {
+    for (const [id, seen] of this.#seen) {
+      if (seen.bootedAtMs === undefined) continue;
+      this.#seen.set(id, { ...seen, bootedAtMs: move(seen.bootedAtMs) });
+      this.#writer.changed(id);
+    }
   }
 
   async load(): Promise<void> {

@@ -1,5 +1,5 @@
 import type { Config } from "../../state/config/config.ts";
-import type { Clock } from "../../base/lib/clock.ts";
+import type { Clock, ClockStep } from "../../base/lib/clock.ts";
 import { DecodeError, messageOf } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Log } from "../../base/lib/log.ts";
@@ -46,6 +46,7 @@ export type ProxyServer = {
   stop: () => Promise<void>;
   /** Returns the counters since the process started, such as `received`, `sent.OFFER` and `dropped.<reason>`. */
   counters: () => Readonly<Record<string, number>>;
+  onClockStep: (step: ClockStep) => void;
 };
 
 export function createProxyServer(options: ProxyServerOptions): ProxyServer {
@@ -54,6 +55,7 @@ export function createProxyServer(options: ProxyServerOptions): ProxyServer {
     start: () => server.start(),
     stop: () => server.stop(),
     counters: () => server.counters(),
+    onClockStep: (step) => server.onClockStep(step),
   };
 }
 
@@ -80,6 +82,10 @@ class Server {
       sightings: new UuidSightings(),
       site: { ...options.config, urls: options.urls },
     };
+  }
+
+  onClockStep(step: ClockStep): void {
+    this.#view.sightings.onClockStep(step);
   }
 
   async start(): Promise<void> {

@@ -1,5 +1,5 @@
 import { ByteWriter } from "../../base/lib/bytes.ts";
-import { type Clock, onClockStep } from "../../base/lib/clock.ts";
+import type { Clock, ClockStep } from "../../base/lib/clock.ts";
 import { DecodeError } from "../../base/lib/errors.ts";
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../base/lib/ipv4.ts";
 import type { Record as RecordEvent } from "../../state/model/boot-event.ts";
@@ -57,6 +57,7 @@ export type DhcpServer = {
   problems: () => HeadProblem[];
   /** Returns the index of the host names that clients with a pool lease have sent. */
   names: () => LeaseNameIndex;
+  onClockStep: (step: ClockStep) => void;
 };
 
 /** Creates the DHCPv4 server for one interface. A lease is on disk before it is acknowledged. */
@@ -71,6 +72,7 @@ export function createDhcpServer(options: DhcpServerOptions): DhcpServer {
     isLeased: (ip) => server.isLeased(ip),
     problems: () => server.problems(),
     names: () => server.names(),
+    onClockStep: (step) => server.onClockStep(step),
   };
 }
 
@@ -125,10 +127,12 @@ class Server {
     this.#ports = { server: options.config.ports.dhcp, client: options.config.ports.dhcp + 1 };
     this.#view = this.#viewOf([]);
     this.#writer = new LeaseWriter(this.#view.leases, options.store, options.log);
-    onClockStep((step) => {
-      this.#view.leases.shift(step.byMs);
-      this.#writer.correct(this.leases().map((lease) => leaseAfterStep(lease, step, this.#site.networks)));
-    });
+  }
+
+  onClockStep(step: ClockStep): void {
+    this.#view.sightings.onClockStep(step);
+    this.#view.leases.shift(step.byMs);
+    this.#writer.correct(this.leases().map((lease) => leaseAfterStep(lease, step, this.#site.networks)));
   }
 
   async start(): Promise<void> {

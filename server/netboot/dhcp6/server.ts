@@ -1,5 +1,5 @@
 import type dgram from "node:dgram";
-import { type Clock, onClockStep } from "../../base/lib/clock.ts";
+import type { Clock, ClockStep } from "../../base/lib/clock.ts";
 import { DecodeError, messageOf } from "../../base/lib/errors.ts";
 import type { Ipv6, Ipv6Prefix } from "../../base/lib/ipv6.ts";
 import type { Log } from "../../base/lib/log.ts";
@@ -38,6 +38,7 @@ export type Dhcp6Server = {
   stop: () => Promise<void>;
   /** Since the process began, by name: `received.SOLICIT`, `sent.REPLY`, `dropped.<reason>`. */
   counters: () => Readonly<Record<string, number>>;
+  onClockStep: (step: ClockStep) => void;
 };
 
 /** RFC 8415 section 7.1 and 7.2, RFC 4861 section 4.1. */
@@ -59,6 +60,7 @@ export function createDhcp6Server(options: Dhcp6ServerOptions): Dhcp6Server {
     start: () => server.start(),
     stop: () => server.stop(),
     counters: () => server.counters(),
+    onClockStep: (step) => server.onClockStep(step),
   };
 }
 
@@ -73,9 +75,11 @@ class Server {
 
   constructor(options: Dhcp6ServerOptions) {
     this.#options = options;
-    onClockStep(({ byMs }) => {
-      for (const [ip, untilMs] of this.#declinedUntilMs) this.#declinedUntilMs.set(ip, untilMs + byMs);
-    });
+  }
+
+  onClockStep(step: ClockStep): void {
+    this.#sightings.onClockStep(step);
+    for (const [ip, untilMs] of this.#declinedUntilMs) this.#declinedUntilMs.set(ip, untilMs + step.byMs);
   }
 
   async start(): Promise<void> {

@@ -1,6 +1,6 @@
 import type { Hardware, NodeProblem, NodeReport } from "../../../common/contract.ts";
 import type { UnlimitedWait } from "../../../common/readiness.ts";
-import { type Clock, type ClockStep, onClockStep } from "../../base/lib/clock.ts";
+import type { Clock, ClockStep } from "../../base/lib/clock.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import type { BootEvent, Subject } from "../../state/model/boot-event.ts";
@@ -80,7 +80,10 @@ export class Tracker {
     this.#unknown = new UnknownBoots({ journal, timeline, limits: deps.unknownMachineLimits });
     this.#reported = new ReportedState({ nodes, journal, clock, record });
     this.#silence = new SilenceWatch({ directory, nodes, clock, record, sweep: () => this.#sweep() });
-    onClockStep(({ move }) => this.#moveTimes(move));
+  }
+
+  onClockStep({ move }: ClockStep): void {
+    this.#moveTimes(move);
   }
 
   async load(): Promise<void> {

@@ -1,4 +1,4 @@
-import { onClockStep } from "../../base/lib/clock.ts";
+import type { ClockStep } from "../../base/lib/clock.ts";
 import { type Ipv4, isIpv4, subnetContains } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import type { ManagementNetwork } from "../../state/config/config.ts";
@@ -16,10 +16,8 @@ export class UnknownBmcs {
   /** Only the BMCs of nodes can be in this set, so it needs no limit. */
   readonly #withoutAddress = new Set<Mac>();
 
-  constructor() {
-    onClockStep(({ move }) => {
-      for (const bmc of this.#byMac.values()) bmc.lastSeenMs = move(bmc.lastSeenMs);
-    });
+  onClockStep({ move }: ClockStep): void {
+    for (const bmc of this.#byMac.values()) bmc.lastSeenMs = move(bmc.lastSeenMs);
   }
 
   note(network: DiscoveredBmcResponse["network"], contact: Contact): void {

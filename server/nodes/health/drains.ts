@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import pLimit from "p-limit";
-import { type Clock, onClockStep } from "../../base/lib/clock.ts";
+import type { Clock, ClockStep } from "../../base/lib/clock.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { reconcile } from "../../base/lib/reconcile.ts";
@@ -56,9 +56,10 @@ export class HealthDrains {
 
   constructor(deps: HealthDrainsDeps) {
     this.#deps = deps;
-    onClockStep(({ move }) => {
-      for (const alarm of this.#alarms.values()) alarm.lastMajorityMs = move(alarm.lastMajorityMs);
-    });
+  }
+
+  onClockStep({ move }: ClockStep): void {
+    for (const alarm of this.#alarms.values()) alarm.lastMajorityMs = move(alarm.lastMajorityMs);
   }
 
   async load(): Promise<void> {

@@ -11,7 +11,7 @@ import {
   settingsOfCheck,
 } from "../../../common/health-checks.ts";
 import { shorten } from "../../../common/shorten.ts";
-import { type Clock, type ClockStep, onClockStep } from "../../base/lib/clock.ts";
+import type { Clock, ClockStep } from "../../base/lib/clock.ts";
 import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { HardwareRecord } from "../../state/model/health.ts";
@@ -67,7 +67,10 @@ export class NodeChecks {
       log: deps.log,
       failure: "cannot save the expected hardware of nodes",
     });
-    onClockStep(({ move }) => this.#moveTimes(move));
+  }
+
+  onClockStep({ move }: ClockStep): void {
+    this.#moveTimes(move);
   }
 
   /** Loads the records. The job rules must have been loaded, because a node stays drained until it has reported again. */

@@ -1,5 +1,5 @@
 import { isEnabled, settingsOfCheck, siteCheckDefaults } from "../../../common/health-checks.ts";
-import { type Clock, onClockStep } from "../../base/lib/clock.ts";
+import type { Clock, ClockStep } from "../../base/lib/clock.ts";
 import type { BootQueue } from "../../netboot/boot/boot-queue.ts";
 import type { StorageWatch } from "../../netboot/tracker/storage-watch.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
@@ -55,12 +55,13 @@ export class NodeHealth {
   constructor(deps: HealthDeps, clock: Clock) {
     this.#deps = deps;
     this.#clock = clock;
-    onClockStep(({ move }) => {
-      for (const watched of this.#watched.values()) {
-        watched.loadingMs = move(watched.loadingMs);
-        watched.trying.checkedMs &&= move(watched.trying.checkedMs);
-      }
-    });
+  }
+
+  onClockStep({ move }: ClockStep): void {
+    for (const watched of this.#watched.values()) {
+      watched.loadingMs = move(watched.loadingMs);
+      watched.trying.checkedMs &&= move(watched.trying.checkedMs);
+    }
   }
 
   /** Returns true if a node's wave should wait for its next report. A node that was lost just now may only be overloaded. */

@@ -1,6 +1,6 @@
 import pLimit from "p-limit";
 import { foldNames } from "../../../common/fold-names.ts";
-import { type Clock, onClockStep } from "../../base/lib/clock.ts";
+import type { Clock, ClockStep } from "../../base/lib/clock.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { RecordedEvent } from "../../state/model/boot-record.ts";
 import type { RolloutRequest, JobRulesChange, JobRulesRequest } from "../../state/model/job-rule-request.ts";
@@ -48,9 +48,11 @@ export class RolloutUseCases {
     this.#others = others;
     this.#clock = clock;
     this.#health = new NodeHealth(deps, clock);
-    onClockStep(({ move }) => {
-      for (const [number, sinceMs] of this.#heldSinceMs) this.#heldSinceMs.set(number, move(sinceMs));
-    });
+  }
+
+  onClockStep(step: ClockStep): void {
+    this.#health.onClockStep(step);
+    for (const [number, sinceMs] of this.#heldSinceMs) this.#heldSinceMs.set(number, step.move(sinceMs));
   }
 
   /** Starts a rollout on the nodes of the range that are up. @throws AppError, and nothing is changed */

@@ -1,6 +1,6 @@
 import { timingSafeEqual } from "node:crypto";
 import pLimit from "p-limit";
-import { type Clock, onClockStep } from "../../base/lib/clock.ts";
+import type { Clock, ClockStep } from "../../base/lib/clock.ts";
 import { AppError, DecodeError } from "../../base/lib/errors.ts";
 import { mapInSlices } from "../../base/lib/steps.ts";
 import type { AccessRefusal } from "../../state/model/boot-event.ts";
@@ -58,13 +58,14 @@ export class Identities {
 
   constructor(deps: IdentitiesDeps) {
     this.#deps = deps;
-    onClockStep(({ move }) => {
-      for (const [id, seen] of this.#sightings)
-        this.#sightings.set(id, {
-          ...seen,
-          refused: seen.refused.map((each) => ({ ...each, atMs: move(each.atMs) })),
-        });
-    });
+  }
+
+  onClockStep({ move }: ClockStep): void {
+    for (const [id, seen] of this.#sightings)
+      this.#sightings.set(id, {
+        ...seen,
+        refused: seen.refused.map((each) => ({ ...each, atMs: move(each.atMs) })),
+      });
   }
 
   async load(): Promise<void> {

@@ -9,7 +9,7 @@ import type {
   UserRule,
 } from "../../../common/membership.ts";
 import { authoritiesVersion, gossipKeysVersion } from "../../../common/secrets.ts";
-import { onClockStep, systemClock } from "../../base/lib/clock.ts";
+import { type ClockStep, systemClock } from "../../base/lib/clock.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
@@ -101,10 +101,11 @@ export class Registry {
 
   constructor(deps: RegistryDeps) {
     this.#deps = deps;
-    onClockStep(({ move }) => {
-      this.#kept = withRetirements(this.#kept, move);
-      this.#known.invalidate();
-    });
+  }
+
+  onClockStep({ move }: ClockStep): void {
+    this.#kept = withRetirements(this.#kept, move);
+    this.#known.invalidate();
   }
 
   async load(): Promise<void> {

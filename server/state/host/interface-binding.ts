@@ -100,11 +100,11 @@ export function interfaceFaults({ problem }: Link): HeadFault[] {
 }
 
 /** Adds to a component's status whether another process serves its UDP port on the interface. */
-export function watchingRivals(
-  component: Component,
+export function watchingRivals<Server extends Component>(
+  component: Server,
   place: { device: string; port: number },
   log: Log,
-): Component {
+): Server {
   const watch = new RivalWatch(place, log);
   return {
     ...component,

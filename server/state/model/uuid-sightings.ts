@@ -1,4 +1,4 @@
-import { onClockStep } from "../../base/lib/clock.ts";
+import type { ClockStep } from "../../base/lib/clock.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import { isSameUuid, type Uuid } from "./machine-identity.ts";
 
@@ -19,10 +19,8 @@ export class UuidSightings {
   /** The last two UUIDs of each MAC address, the newest first. */
   readonly #byMac = new Map<Mac, readonly Sighting[]>();
 
-  constructor() {
-    onClockStep(({ move }) => {
-      for (const sightings of this.#byMac.values()) for (const each of sightings) each.atMs = move(each.atMs);
-    });
+  onClockStep({ move }: ClockStep): void {
+    for (const sightings of this.#byMac.values()) for (const each of sightings) each.atMs = move(each.atMs);
   }
 
   note({ mac, uuid, isOwnUuid }: Shown, atMs: number): void {

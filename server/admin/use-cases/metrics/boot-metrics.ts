@@ -1,6 +1,6 @@
 import { Counter, Histogram, Registry } from "@prometheus-io/client";
 import { incidentKinds, isIncidentKind } from "../../../../common/incidents.ts";
-import { onClockStep } from "../../../base/lib/clock.ts";
+import type { ClockStep } from "../../../base/lib/clock.ts";
 import type { RecordedEvent } from "../../../state/model/boot-record.ts";
 import { bootSteps, type Phase, stepIndex } from "../../../state/model/phase.ts";
 import type { UseCaseDeps } from "../deps.ts";
@@ -47,15 +47,16 @@ export class BootMetrics {
 
   constructor(deps: Deps) {
     this.#deps = deps;
-    onClockStep(({ move }) => {
-      for (const [id, boot] of this.#booting)
-        this.#booting.set(id, { ...boot, sinceMs: move(boot.sinceMs), startedAtMs: move(boot.startedAtMs) });
-    });
     // Prometheus does not see the first increase of a series that appears with a value above zero.
     for (const phase of bootSteps) if (phase !== "up") this.#phaseSeconds.zero({ phase });
     for (const kind of ["up", "lost", "failed", "refused"]) this.#events.inc({ kind }, 0);
     for (const kind of incidentKinds) this.#incidents.inc({ kind }, 0);
     for (const protocol of ["http", "tftp"]) for (const file of files) this.#bytes.inc({ protocol, file }, 0);
+  }
+
+  onClockStep({ move }: ClockStep): void {
+    for (const [id, boot] of this.#booting)
+      this.#booting.set(id, { ...boot, sinceMs: move(boot.sinceMs), startedAtMs: move(boot.startedAtMs) });
   }
 
   observe(recorded: RecordedEvent): void {

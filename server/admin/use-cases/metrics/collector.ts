@@ -27,11 +27,13 @@ const problemFamily: Family<readonly OpenProblem[]> = {
   },
 };
 
-/** Subscribes to boot events, and returns a function that renders all metrics. */
-export function startCollector(deps: UseCaseDeps, list: ProblemList): () => Promise<string> {
+export type Collector = { boots: BootMetrics; render: () => Promise<string> };
+
+/** Subscribes to boot events. The result renders all metrics. */
+export function startCollector(deps: UseCaseDeps, list: ProblemList): Collector {
   const boots = new BootMetrics(deps);
   deps.tracker.subscribe((event) => boots.observe(event));
-  return async () => {
+  const render = async (): Promise<string> => {
     const nodes = await mapInSlices(deps.directory.nodes(), (node) => nodeSnapshot(deps, node));
     const problems = await list.all();
     const troubled = new Set(problems.map(({ node }) => node));
@@ -52,6 +54,7 @@ export function startCollector(deps: UseCaseDeps, list: ProblemList): () => Prom
       await renderNodes(listed),
     ].join("");
   };
+  return { boots, render };
 }
 
 async function renderFamilies<Source>(families: readonly Family<Source>[], source: Source): Promise<string> {

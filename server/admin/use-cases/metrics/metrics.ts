@@ -1,11 +1,13 @@
+import type { ClockStep } from "../../../base/lib/clock.ts";
 import type { UseCaseDeps } from "../deps.ts";
 import type { ProblemList } from "../problems.ts";
+import type { Collector } from "./collector.ts";
 
 /** Provides the Prometheus metrics. Counters start at zero when the head starts. */
 export class MetricsUseCases {
   readonly #deps: UseCaseDeps;
   readonly #problems: ProblemList;
-  #render: Promise<() => Promise<string>> | undefined;
+  #collector: Collector | undefined;
   #scrape: Promise<string> | undefined;
 
   constructor(deps: UseCaseDeps, problems: ProblemList) {
@@ -15,22 +17,25 @@ export class MetricsUseCases {
 
   /** Starts counting boot events. */
   async start(): Promise<void> {
-    await this.#collector();
+    await this.#startCollector();
+  }
+
+  onClockStep(step: ClockStep): void {
+    this.#collector?.boots.onClockStep(step);
   }
 
   /** Returns all metrics in Prometheus's text format. Concurrent calls share one rendering. */
   scrape(): Promise<string> {
-    this.#scrape ??= this.#collector()
-      .then((render) => render())
+    this.#scrape ??= this.#startCollector()
+      .then(({ render }) => render())
       .finally(() => (this.#scrape = undefined));
     return this.#scrape;
   }
 
   /** Loads the library on first use, so that a command that opens the database starts without it. */
-  #collector(): Promise<() => Promise<string>> {
-    this.#render ??= import("./collector.ts").then(({ startCollector }) =>
-      startCollector(this.#deps, this.#problems),
-    );
-    return this.#render;
+  async #startCollector(): Promise<Collector> {
+    const { startCollector } = await import("./collector.ts");
+    this.#collector ??= startCollector(this.#deps, this.#problems);
+    return this.#collector;
   }
 }

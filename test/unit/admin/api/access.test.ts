@@ -8,6 +8,7 @@ import { TokenUseCases } from "../../../../server/admin/use-cases/tokens.ts";
 import { serveApi } from "./api-fixture.ts";
 import { serveOverTcp } from "./network-fixture.ts";
 import { unversionedRoutes } from "../../../../server/admin/api/unversioned/routes.ts";
+import { RateLimiters } from "../../../../server/admin/api/rate-limiters.ts";
 import { settableClock } from "../../../support/general/settable-clock.ts";
 
 const table = Object.entries<Route>({ ...routes, ...unversionedRoutes });
@@ -192,11 +193,15 @@ test("failed attempts and each token are rate-limited separately", async (t) => 
 test("setting the clock back does not prolong a rate limit", async (t) => {
   const setClock = settableClock(t);
   const { core } = await serveApi(t);
-  const { send, token } = await serveOverTcp(t, core, { rates: { perToken: 1, unauthenticated: 1 } });
+  const limiters = new RateLimiters();
+  const { send, token } = await serveOverTcp(t, core, {
+    rates: { perToken: 1, unauthenticated: 1 },
+    limiters,
+  });
   const secret = await token("viewer");
   const status = async (): Promise<number> => (await send("GET /api/v1/caller", secret)).status;
   assert.deepEqual([await status(), await status()], [200, 429]);
-  await setClock(-7_200_000);
+  await setClock(-7_200_000, [limiters]);
   t.mock.timers.tick(60_001);
   assert.equal(await status(), 200);
 });

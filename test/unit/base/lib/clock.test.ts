@@ -3,7 +3,6 @@ import { test, type TestContext } from "node:test";
 import {
   type ClockStep,
   monotonicClock,
-  onClockStep,
   systemClock,
   watchClock,
 } from "../../../../server/base/lib/clock.ts";
@@ -11,20 +10,21 @@ import {
 const hourMs = 3_600_000;
 const startMs = Date.parse("2030-01-01T12:00:00Z");
 
-function watched(t: TestContext) {
+function watched(t: TestContext, { isListening = true } = {}) {
   const time = { uptimeMs: 0, setByMs: 0 };
   t.mock.timers.enable({ apis: ["setInterval"] });
   t.mock.method(process, "uptime", () => time.uptimeMs / 1000);
   t.mock.method(Date, "now", () => startMs + time.uptimeMs + time.setByMs);
   const steps: ClockStep[] = [];
-  const stop = watchClock();
-  onClockStep((step) => steps.push(step));
+  const { notify, stop } = watchClock();
+  const listen = (): void => notify([{ onClockStep: (step) => steps.push(step) }]);
+  if (isListening) listen();
   t.after(stop);
   const pass = (ms: number): void => {
     time.uptimeMs += ms;
     t.mock.timers.tick(100);
   };
-  return { time, steps, pass, stop };
+  return { time, steps, pass, listen, stop };
 }
 
 for (const byMs of [-2 * hourMs, 2 * hourMs]) {
@@ -56,6 +56,17 @@ test("a time from before the start moves only if it would be later than the star
   pass(100);
   assert.equal(steps[1]!.move(startMs - 3 * hourMs), startMs - 3 * hourMs);
   assert.equal(steps[1]!.move(stampMs), startMs + 100);
+});
+
+test("a step before the listeners exist takes effect when they do", (t) => {
+  const { time, steps, pass, listen } = watched(t, { isListening: false });
+  time.setByMs = hourMs;
+  pass(1000);
+  assert.equal(systemClock.nowMs(), startMs + 1000);
+  listen();
+  pass(100);
+  assert.equal(steps[0]!.byMs, hourMs);
+  assert.equal(systemClock.nowMs(), Date.now());
 });
 
 test("a long pause and a small correction are not steps", (t) => {

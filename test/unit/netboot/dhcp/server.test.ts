@@ -713,9 +713,9 @@ function offerFor(wire: Wire, client: { mac: string }): string | undefined {
 for (const byMs of [-yearMs, yearMs]) {
   test(`leases keep their remaining time when the system clock jumps by ${byMs} ms`, async (t) => {
     const setClock = settableClock(t);
-    const { wire, store } = await fullPool();
+    const { server, wire, store } = await fullPool();
     t.mock.timers.tick(1000);
-    await setClock(byMs);
+    await setClock(byMs, [server]);
     await settled();
     await store.succeed();
     const left = [...store.disk.values()].map(({ expiresAtMs }) => expiresAtMs - Date.now());

@@ -11,6 +11,7 @@ import { silentLog } from "../../../../server/base/lib/log.ts";
 import { configIn } from "../../../support/head/head-config.ts";
 import { hardwareWith, healthScene } from "../../../support/nodes/health-scene.ts";
 import { inventoryCommands, testAuthor } from "../../../support/inventory/inventory.ts";
+import { clockStepListeners } from "../../../../server/wiring/clock-steps.ts";
 import { settableClock } from "../../../support/general/settable-clock.ts";
 import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
@@ -49,7 +50,7 @@ async function rack(t: TestContext, config = "health: { drain: true, allowDegrad
   await inventoryCommands(head.core.useCases).addNodes({ range: "n[1-5]", macs: ["52:54:00:00:00:01+"] });
   await head.set("all", "healthChecks.fans.command=check-fans");
   for (const name of names) await head.report(name, { hardware: hardwareWith({ gpus: 2 }) });
-  return { ...head, setClock };
+  return { ...head, setClock: (byMs: number) => setClock(byMs, clockStepListeners(head.core)) };
 }
 
 test("a node that boots with less memory is drained before its report is answered, until the change is accepted", async (t) => {

@@ -69,7 +69,11 @@ async function ordered(t: TestContext, options?: Options) {
   const firstScript = await head.bootByFirmware("old");
   t.mock.timers.tick(1000);
   await head.change({ kind: "reboot", now: false, fast: true });
-  return { ...head, firstScript, setClock };
+  return {
+    ...head,
+    firstScript,
+    setClock: (byMs: number) => setClock(byMs, [head.tracker, head.addresses, head.registry]),
+  };
 }
 
 test("a boot by kexec has its own timeline and token, and the arguments of a loader", async (t) => {

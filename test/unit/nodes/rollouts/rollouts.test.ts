@@ -14,6 +14,7 @@ import { cancelRequests } from "../../../../server/state/store/backups/contents.
 import { configIn } from "../../../support/head/head-config.ts";
 import { writeImageVersions } from "../../../support/images/image-versions.ts";
 import { inventoryCommands } from "../../../support/inventory/inventory.ts";
+import { clockStepListeners } from "../../../../server/wiring/clock-steps.ts";
 import { settableClock } from "../../../support/general/settable-clock.ts";
 import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { clusterFile } from "../../../../server/admin/use-cases/cluster.ts";
@@ -100,7 +101,7 @@ async function rack(t: TestContext) {
   head.core.useCases.images.library.promote(`debian-13@${first}`, "current", false);
   await head.inventory.addNodes({ range: "n[1-4]", macs: ["52:54:00:00:00:01+"], groups: ["compute"] });
   for (const name of ["n1", "n2", "n3", "n4"]) await head.boot(name);
-  return { ...head, setClock };
+  return { ...head, setClock: (byMs: number) => setClock(byMs, clockStepListeners(head.core)) };
 }
 
 type Head = Awaited<ReturnType<typeof rack>>;

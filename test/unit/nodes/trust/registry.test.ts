@@ -247,7 +247,7 @@ test("setting the clock back does not keep a removed member's key valid, with or
   await keyIds(registry);
   nodes.pop();
   assert.deepEqual(await keyIds(registry), [2, 1]);
-  await setClock(-7_200_000);
+  await setClock(-7_200_000, [registry]);
   t.mock.timers.tick(formerKeyMs);
   assert.deepEqual(await keyIds(registry), [2]);
   assert.deepEqual(await keyIds(await headOf(store, nodes)), [2]);
