@@ -3,7 +3,7 @@ import type { EventResponse } from "../../state/model/responses/events.ts";
 import type { RecordedEvent } from "../../state/model/boot-record.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
-import { textOf } from "../../netboot/tracker/event-text.ts";
+import { describeEvent } from "../../netboot/tracker/event-text.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
 type Deps = Pick<UseCaseDeps, "directory" | "tracker" | "bootStore">;
@@ -66,6 +66,6 @@ function eventResponse(recorded: RecordedEvent, directory: Directory): EventResp
     sequence: recorded.sequence,
     boot: recorded.bootId,
     ...(node === undefined ? {} : { node: node.name }),
-    text: textOf(recorded.event),
+    text: describeEvent(recorded.event),
   };
 }

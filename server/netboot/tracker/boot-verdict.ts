@@ -13,7 +13,7 @@ import {
 } from "./boot-progress.ts";
 import { lastEventOf } from "./boot-steps.ts";
 import { ago, type Case, type Verdict } from "./case.ts";
-import { queueText, textOf } from "./event-text.ts";
+import { queueText, describeEvent } from "./event-text.ts";
 import { knownCauses, refusalCause } from "./known-causes.ts";
 import { currentWait, waitHints } from "./node-findings.ts";
 import { mountCauses, type Stop, suspicionOf } from "./stall-causes.ts";
@@ -66,7 +66,10 @@ function hasStalled(given: Case, step: BootStep, progress: Progress | undefined)
   const { subject, events, power } = given;
   const last = events.at(-1);
   const start = `${subject} stalled after boot step "${step}", ${ago(progress?.atMs ?? given.phaseSinceMs, given)}`;
-  const findings = [...(last === undefined ? [] : [`last event: ${textOf(last)}`]), ...earlier(progress)];
+  const findings = [
+    ...(last === undefined ? [] : [`last event: ${describeEvent(last)}`]),
+    ...earlier(progress),
+  ];
   if (power === "off")
     return { observation: start, causes: [known("powered-off", "it is powered off")], findings, stuck: true };
   const { seen, causes } = explain(given, { step, events, hasRestarted: progress?.failures?.step === step });
@@ -161,7 +164,7 @@ function proceeds(given: Case, progress: Progress | undefined): Verdict {
 function position(given: Case): string {
   const { phase, phaseSinceMs, events } = given;
   const last = events.at(-1);
-  const what = last === undefined ? phase : textOf(last);
+  const what = last === undefined ? phase : describeEvent(last);
   return `${what}, ${ago(last?.atMs ?? phaseSinceMs, given)} (step ${stepIndex(phase) + 1} of 9)`;
 }
 

@@ -7,7 +7,7 @@ import { lastEventOf, stepsOf } from "./boot-steps.ts";
 import { bootVerdict } from "./boot-verdict.ts";
 import { ago, type Case, type Verdict } from "./case.ts";
 import { describeContact, laterContacts, mainContact } from "./contact-findings.ts";
-import { networkFallbackText, textOf } from "./event-text.ts";
+import { networkFallbackText, describeEvent } from "./event-text.ts";
 import { addressConflicts, headCause, headLinkCauses } from "./known-causes.ts";
 import { currentWait, formerWait } from "./node-findings.ts";
 import { notBooted, unknownMachine } from "./unseen-verdict.ts";
@@ -126,7 +126,7 @@ function isLocal({ phase, bootsLocally = false }: Case): boolean {
 function inOneTimeBoot(given: Case): Verdict {
   const { subject, events, phaseSinceMs } = given;
   const started = events.findLast((event) => event.kind === "once");
-  const what = started === undefined ? "started a one-time boot" : textOf(started);
+  const what = started === undefined ? "started a one-time boot" : describeEvent(started);
   return {
     observation: `${subject} ${what} ${ago(phaseSinceMs, given)}; the head neither monitors nor resets that program`,
     tryNext: [`provision console ${subject}`, `to end it: provision power cycle ${subject} --network-boot`],
@@ -146,7 +146,7 @@ function onLocalDisk(given: Case): Verdict {
     observation: `${summary}; the head does not monitor the system on that disk`,
     findings:
       sent === undefined && last !== undefined
-        ? [`last event, ${ago(last.atMs, given)}: ${textOf(last)}`]
+        ? [`last event, ${ago(last.atMs, given)}: ${describeEvent(last)}`]
         : [],
     tryNext: [
       bootsLocally
@@ -225,7 +225,7 @@ function isDown(given: Case): Verdict {
   const switched = given.events.findLast(({ kind }) => kind === "powered-off" || kind === "powered-on");
   if (switched === undefined && given.rules?.rebooting !== undefined) return isRebooting(given, given.rules);
   // Write "began to", because the agent can report only the start of a shutdown, not its end.
-  const what = switched === undefined ? "began to shut down" : textOf(switched);
+  const what = switched === undefined ? "began to shut down" : describeEvent(switched);
   return {
     observation: `${given.subject} ${what} ${ago(switched?.atMs ?? given.phaseSinceMs, given)}`,
     tryNext: switched?.kind === "powered-on" ? [] : powerOnAdvice(given.power),

@@ -1,103 +1,76 @@
 import { incidentText } from "../../../common/incidents.ts";
 import { formatBytes } from "../../../common/sizes.ts";
-import { assertNever } from "../../base/lib/assert.ts";
-import type { BootEvent, Transfer } from "../../state/model/boot-event.ts";
+import type { BootEvent, BootEventKind, EventOf, Transfer } from "../../state/model/boot-event.ts";
 import { fallbackText } from "../../state/model/job-rules.ts";
 
 /** Describes an event in one line, without its time or its node. */
-export function textOf(event: BootEvent): string {
-  switch (event.kind) {
-    case "offered": {
-      const who = {
-        firmware: `firmware (${event.firmware})`,
-        ipxe: `iPXE (${event.firmware})`,
-        system: "the running system",
-      }[event.client];
-      if (event.server !== undefined) return `${who} accepted ${event.ip} from DHCP server ${event.server}`;
-      const address = [event.ip, event.network].filter((each) => each !== undefined).join(" in ");
-      const given = [address, event.bootFile ?? ""].filter((each) => each !== "").join(" and ") || "nothing";
-      const also =
-        event.heldBy === undefined
-          ? ""
-          : `; the request came from ${event.mac}, but the address is leased to ${event.heldBy}`;
-      return `${who} was offered ${given}${also}`;
-    }
-    case "loader": {
-      return `fetched the loader ${event.file} ${transferText(event)}`;
-    }
-    case "script": {
-      if (event.kexec) return "began to load the next kernel with kexec";
-      return event.known
-        ? `fetched its boot script, ${event.bytes} bytes`
-        : "is not in the inventory; received a script that waits until it is added";
-    }
-    case "kexec-fallback": {
-      return fallbackText(event.message);
-    }
-    case "local": {
-      return "was sent to its local disk";
-    }
-    case "once": {
-      return `started the one-time boot of ${event.program}`;
-    }
-    case "waiting": {
-      return queueText(event.before);
-    }
-    case "kernel":
-    case "initrd": {
-      return `fetched the ${event.kind} of ${event.file} ${transferText(event)}`;
-    }
-    case "overlay": {
-      return `fetched its overlay ${transferText(event)}`;
-    }
-    case "image": {
-      return `fetched the root file system of ${event.file} ${transferText(event)}`;
-    }
-    case "starting": {
-      return `initrd is running${uptimeText(event.uptimeSeconds)}${event.message === undefined ? "" : `: ${initrdMessage(event.message)}`}`;
-    }
-    case "root": {
-      return `root file system is mounted${uptimeText(event.uptimeSeconds)}`;
-    }
-    case "up": {
-      return `is up${uptimeText(event.uptimeSeconds)}`;
-    }
-    case "stopping": {
-      return "is shutting down";
-    }
-    case "reset":
-    case "powered-on":
-    case "powered-off": {
-      return `was ${event.kind.replace("-", " ")} by ${event.by}`;
-    }
-    case "failed": {
-      return `failed: ${event.message}`;
-    }
-    case "recovery":
-    case "health":
-    case "boot-order":
-    case "storage": {
-      return event.message;
-    }
-    case "incident": {
-      return incidentText({ ...event, kind: event.incident });
-    }
-    case "lost": {
-      return `lost: no heartbeat for ${(event.silentMs / 1000).toFixed(1)} s`;
-    }
-    case "returned": {
-      return "is sending heartbeats again";
-    }
-    case "bond": {
-      return `bond ${event.bond}: ${event.message}`;
-    }
-    case "refused": {
-      return `request refused (${event.step}): ${event.message}`;
-    }
-    default: {
-      return assertNever(event);
-    }
-  }
+export function describeEvent(event: BootEvent): string {
+  // TypeScript cannot see that the function for `event.kind` accepts `event`.
+  const describe = descriptions[event.kind] as (event: BootEvent) => string;
+  return describe(event);
+}
+
+const descriptions: { readonly [Kind in BootEventKind]: (event: EventOf<Kind>) => string } = {
+  // The steps of a network boot, in order.
+  offered: offerText,
+  loader: (event) => `fetched the loader ${event.file} ${transferText(event)}`,
+  waiting: ({ before }) => queueText(before),
+  script: scriptText,
+  kernel: (event) => `fetched the kernel of ${event.file} ${transferText(event)}`,
+  initrd: (event) => `fetched the initrd of ${event.file} ${transferText(event)}`,
+  overlay: (event) => `fetched its overlay ${transferText(event)}`,
+  starting: startingText,
+  image: (event) => `fetched the root file system of ${event.file} ${transferText(event)}`,
+  root: ({ uptimeSeconds }) => `root file system is mounted${uptimeText(uptimeSeconds)}`,
+  up: ({ uptimeSeconds }) => `is up${uptimeText(uptimeSeconds)}`,
+
+  // The other outcomes of a boot.
+  local: () => "was sent to its local disk",
+  once: ({ program }) => `started the one-time boot of ${program}`,
+  "kexec-fallback": ({ message }) => fallbackText(message),
+  refused: ({ step, message }) => `request refused (${step}): ${message}`,
+  failed: ({ message }) => `failed: ${message}`,
+
+  // Heartbeats and power.
+  lost: ({ silentMs }) => `lost: no heartbeat for ${(silentMs / 1000).toFixed(1)} s`,
+  returned: () => "is sending heartbeats again",
+  stopping: () => "is shutting down",
+  reset: ({ by }) => `was reset by ${by}`,
+  "powered-on": ({ by }) => `was powered on by ${by}`,
+  "powered-off": ({ by }) => `was powered off by ${by}`,
+
+  // Changes in the node's condition.
+  incident: (event) => incidentText({ ...event, kind: event.incident }),
+  bond: ({ bond, message }) => `bond ${bond}: ${message}`,
+  recovery: ({ message }) => message,
+  health: ({ message }) => message,
+  "boot-order": ({ message }) => message,
+  storage: ({ message }) => message,
+};
+
+function offerText(event: EventOf<"offered">): string {
+  const client = {
+    firmware: `firmware (${event.firmware})`,
+    ipxe: `iPXE (${event.firmware})`,
+    system: "the running system",
+  }[event.client];
+  if (event.server !== undefined) return `${client} accepted ${event.ip} from DHCP server ${event.server}`;
+  const address = [event.ip, event.network].filter((each) => each !== undefined).join(" in ");
+  const offer = [address, event.bootFile ?? ""].filter((each) => each !== "").join(" and ") || "nothing";
+  const text = `${client} was offered ${offer}`;
+  if (event.heldBy === undefined) return text;
+  return `${text}; the request came from ${event.mac}, but the address is leased to ${event.heldBy}`;
+}
+
+function scriptText({ kexec, known, bytes }: EventOf<"script">): string {
+  if (kexec) return "began to load the next kernel with kexec";
+  if (known) return `fetched its boot script, ${bytes} bytes`;
+  return "is not in the inventory; received a script that waits until it is added";
+}
+
+function startingText({ uptimeSeconds, message }: EventOf<"starting">): string {
+  const text = `initrd is running${uptimeText(uptimeSeconds)}`;
+  return message === undefined ? text : `${text}: ${initrdMessage(message)}`;
 }
 
 /** Describes a node's position in the boot queue. */
@@ -119,6 +92,7 @@ export function networkFallbackText(message: string): string | undefined {
   return `the root file system was not reachable over ${found["link"]} within ${found["seconds"]} s, so this boot ignores the network settings and uses only the boot NIC`;
 }
 
+/** Returns a message of the initrd, with its report of a network fallback replaced by the explanation. */
 function initrdMessage(message: string): string {
   return message.replace(fallbackReport, (report) => networkFallbackText(report) ?? report);
 }

@@ -14,7 +14,7 @@ export type BootEvent = AsRecorded<EventResponse>;
 
 export type BootEventKind = BootEvent["kind"];
 
-type EventOf<Kind extends BootEventKind> = Extract<BootEvent, { kind: Kind }>;
+export type EventOf<Kind extends BootEventKind> = Extract<BootEvent, { kind: Kind }>;
 
 /** The machine that an event is about: the MAC address that sent the request, and the node ID if it is known. */
 export type Subject = Pick<BootEvent, "mac" | "nodeId">;

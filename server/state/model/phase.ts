@@ -33,57 +33,45 @@ export function isBeforeKernel(phase: Phase): boolean {
   return stepIndex(phase) >= 0 && stepIndex(phase) < stepIndex("overlay");
 }
 
-/** Returns true if a node has shut down, or has fallen silent. */
+/** Returns true if a node has shut down, or has stopped sending heartbeats. */
 export function isOff(phase: Phase | undefined): boolean {
   return phase === "down" || phase === "lost";
 }
 
-/** Returns the phase after an event. A boot never returns to an earlier step, because files may be fetched twice or out of order. */
+/** The phase after each event that is not a boot step. The events with undefined leave the phase as it is. */
+const phaseAfter: Readonly<Record<Exclude<BootEventKind, BootStep>, Phase | undefined>> = {
+  local: "local",
+  once: "once",
+  stopping: "down",
+  "powered-off": "down",
+  lost: "lost",
+  returned: "up",
+  failed: "failed",
+  "kexec-fallback": undefined,
+  storage: undefined,
+  "boot-order": undefined,
+  image: undefined,
+  refused: undefined,
+  bond: undefined,
+  health: undefined,
+  incident: undefined,
+  recovery: undefined,
+  "powered-on": undefined,
+  reset: undefined,
+  waiting: undefined,
+};
+
+/** Returns the phase of a node after an event. */
 export function nextPhase(phase: Phase, kind: BootEventKind): Phase {
-  switch (kind) {
-    case "offered":
-    case "loader":
-    case "script":
-    case "kernel":
-    case "initrd":
-    case "overlay":
-    case "starting":
-    case "root":
-    case "up": {
-      // Stay in `local`: PXELINUX downloads more modules in order to boot from the disk, and that is not a new network boot.
-      if (phase === "local" && kind === "loader") return phase;
-      return stepIndex(kind) > stepIndex(phase) ? kind : phase;
-    }
-    case "local":
-    case "once": {
-      return kind;
-    }
-    case "stopping":
-    case "powered-off": {
-      return "down";
-    }
-    case "lost": {
-      return phase === "down" ? "down" : "lost";
-    }
-    case "returned": {
-      return "up";
-    }
-    case "failed": {
-      return "failed";
-    }
-    case "kexec-fallback":
-    case "storage":
-    case "boot-order":
-    case "image":
-    case "refused":
-    case "bond":
-    case "health":
-    case "incident":
-    case "recovery":
-    case "powered-on":
-    case "reset":
-    case "waiting": {
-      return phase;
-    }
-  }
+  // PXELINUX downloads more modules in order to boot from the disk, and that is not a new network boot.
+  if (phase === "local" && kind === "loader") return phase;
+  // A node that has shut down is expected to send no heartbeats.
+  if (phase === "down" && kind === "lost") return phase;
+  // A boot never returns to an earlier step, because files may be fetched twice or out of order.
+  if (isBootStep(kind)) return stepIndex(kind) > stepIndex(phase) ? kind : phase;
+  return phaseAfter[kind] ?? phase;
+}
+
+function isBootStep(kind: BootEventKind): kind is BootStep {
+  return (bootSteps as readonly string[]).includes(kind);
 }

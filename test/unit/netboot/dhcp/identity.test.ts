@@ -9,7 +9,7 @@ import {
   type Uuid,
 } from "../../../../server/state/model/machine-identity.ts";
 import type { ClusterNode } from "../../../../server/state/model/node.ts";
-import { textOf } from "../../../../server/netboot/tracker/event-text.ts";
+import { describeEvent } from "../../../../server/netboot/tracker/event-text.ts";
 import {
   type Ask,
   Scene,
@@ -145,7 +145,7 @@ test("a booting node gets its reserved address even if another MAC address holds
   scene.nodes.push(known({ relayPort }));
   assert.equal(scene.join(controller), "10.77.0.11");
   assert.match(
-    scene.at(20).send(ask("DISCOVER", booting)).events.map(textOf).join("\n"),
+    scene.at(20).send(ask("DISCOVER", booting)).events.map(describeEvent).join("\n"),
     /came from 52:54:00:00:00:99, but the address is leased to 52:54:00:00:00:98/,
   );
   assert.equal(scene.join(booting), "10.77.0.11");
