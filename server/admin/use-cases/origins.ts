@@ -1,5 +1,5 @@
 import { recoveryArguments } from "../../netboot/boot/recovery-arguments.ts";
-import { settingsOf } from "../../netboot/dhcp/option-settings.ts";
+import { configuredOptions } from "../../netboot/dhcp/option-settings.ts";
 import { optionNameAndText } from "../../state/dhcp-options/option-text.ts";
 import type { NodeOriginsResponse, OriginResponse } from "../../state/model/responses/nodes.ts";
 import { settingOrigins } from "../../state/model/settings/effective.ts";
@@ -66,7 +66,7 @@ function kernelArguments(
 function dhcpOptions({ config, directory }: Deps, node: ClusterNode): OriginResponse[] {
   const network = networkOf(node.ip, config.networks);
   if (network === undefined) return [];
-  return [...settingsOf(node, network, config, directory)]
+  return [...configuredOptions(node, network, config, directory)]
     .toSorted(([left], [right]) => left - right)
     .map(([code, { value, from }]) => {
       const option = optionNameAndText({ code, value });

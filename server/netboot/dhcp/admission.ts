@@ -18,15 +18,15 @@ export type Load = {
 export type Admission = "all" | "finish" | "none";
 
 /**
- * The server counts as overloaded when more than this fraction of the receive buffer is in use. The value cannot be
+ * The server counts as busy when more than this fraction of the receive buffer is in use. The value cannot be
  * lower, because the kernel frees buffer space in steps of up to a quarter of the buffer (udp_rmem_release).
  */
-const behindShare = 1 / 2;
+const busyBufferShare = 1 / 2;
 
 /** Decides which requests to accept under this load. */
 export function admissionFor(load: Load): Admission {
   if (load.commitsFull) return "none";
-  if (load.commitsBehind || load.queuedBytes > load.queueBytes * behindShare) return "finish";
+  if (load.commitsBehind || load.queuedBytes > load.queueBytes * busyBufferShare) return "finish";
   return "all";
 }
 
@@ -35,7 +35,7 @@ export function admissionFor(load: Load): Admission {
  * be cheap. Only the first option is checked, since clients normally put the message type (option 53) there. For a
  * DISCOVER that has option 53 elsewhere, the result is false, so that packet is not dropped.
  */
-export function beginsExchange(bytes: Uint8Array): boolean {
+export function isDiscover(bytes: Uint8Array): boolean {
   return (
     bytes[headerBytes] === messageTypeCode &&
     bytes[headerBytes + 1] === 1 &&

@@ -69,26 +69,26 @@ export function bootOffer(
 }
 
 /** Returns the file name or URL that the client will fetch. The result is recorded in boot events. */
-export function bootFileOf(answer: BootOffer): string | undefined {
-  switch (answer.kind) {
+export function bootFileName(offer: BootOffer): string | undefined {
+  switch (offer.kind) {
     case "none":
     case "no-loader":
     case "raspberry-pi": {
       return undefined;
     }
     case "tftp": {
-      return answer.file;
+      return offer.file;
     }
     case "http":
     case "script": {
-      return answer.url;
+      return offer.url;
     }
   }
 }
 
 /** Converts a boot offer to header fields and options. */
-export function bootFields(answer: BootOffer, site: BootSite): BootFields {
-  switch (answer.kind) {
+export function bootFields(offer: BootOffer, site: BootSite): BootFields {
+  switch (offer.kind) {
     case "none":
     case "no-loader": {
       return { siaddr: noAddress, file: "", options: [] };
@@ -96,17 +96,17 @@ export function bootFields(answer: BootOffer, site: BootSite): BootFields {
     case "tftp": {
       return {
         siaddr: site.address,
-        file: answer.file,
-        options: [...(answer.pxe ? pxeOptions() : [ipxeOption()]), ...byTftp(answer.file, site)],
+        file: offer.file,
+        options: [...(offer.pxe ? pxeOptions() : [ipxeOption()]), ...byTftp(offer.file, site)],
       };
     }
     case "http": {
       // EDK2's HTTP Boot accepts only replies with the vendor class `HTTPClient` (UEFI 2.10 section 24.7.3).
       const httpClass: [number, Uint8Array] = [...optionOf(option.vendorClass, "HTTPClient")];
-      return byUrl(answer.url, site, httpClass);
+      return byUrl(offer.url, site, httpClass);
     }
     case "script": {
-      return byUrl(answer.url, site, ipxeOption());
+      return byUrl(offer.url, site, ipxeOption());
     }
     case "raspberry-pi": {
       return {
@@ -127,11 +127,11 @@ export function bootFields(answer: BootOffer, site: BootSite): BootFields {
  * boot, because a proxyDHCP server then sends no reply.
  */
 export function proxyFields(
-  answer: BootOffer,
+  offer: BootOffer,
   architecture: Architecture,
   site: BootSite,
 ): BootFields | undefined {
-  switch (answer.kind) {
+  switch (offer.kind) {
     case "none":
     case "no-loader": {
       return undefined;
@@ -140,20 +140,20 @@ export function proxyFields(
       // UEFI clients get no option 43, because EDK2 drops a proxyDHCP offer with PXE discovery options (PxeBcDhcp4.c:
       // PxeBcCacheDhcp4Offer keeps such an offer only if it has already cached one). An offer with only `PXEClient`
       // makes EDK2 query UDP port 4011 of `siaddr`.
-      const isInline = answer.pxe && architecture.family !== "uefi";
+      const isInline = offer.pxe && architecture.family !== "uefi";
       return {
         siaddr: site.address,
-        file: answer.file,
-        options: [...(isInline ? pxeOptions() : [pxeClass()]), ...byTftp(answer.file, site)],
+        file: offer.file,
+        options: [...(isInline ? pxeOptions() : [pxeClass()]), ...byTftp(offer.file, site)],
       };
     }
     case "script": {
       // iPXE recognizes a proxyDHCP offer only by the vendor class `PXEClient` (dhcp.c, dhcp_discovery_rx).
-      return byUrl(answer.url, site, pxeClass());
+      return byUrl(offer.url, site, pxeClass());
     }
     case "http":
     case "raspberry-pi": {
-      return bootFields(answer, site);
+      return bootFields(offer, site);
     }
   }
 }

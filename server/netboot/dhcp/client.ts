@@ -128,7 +128,8 @@ export function readRequest(received: DhcpPacket, messageBytes = leastMessageByt
       uuid: readUuid(packet),
       isOwnUuid: client.kind === "firmware" && client.architecture === raspberryPi,
       clientId: id === undefined || id.length < 4 ? undefined : id,
-      relayPort: relay.circuitId === undefined ? undefined : portOf(relay.circuitId, relay.remoteId, packet),
+      relayPort:
+        relay.circuitId === undefined ? undefined : readSwitchPort(relay.circuitId, relay.remoteId, packet),
       hostname: plausibleHostname(readClientOption(packet.options, option.hostname)),
     },
   };
@@ -144,7 +145,7 @@ function readUuid({ options }: DhcpPacket): Uuid | undefined {
   return parseUuid(option.machineUuid.value.print(bytes));
 }
 
-function portOf(
+function readSwitchPort(
   circuitId: Uint8Array,
   remoteId: Uint8Array | undefined,
   { giaddr }: DhcpPacket,

@@ -5,7 +5,7 @@ import { subjectOf } from "../../state/model/boot-identity.ts";
 import { saidOf } from "../../state/model/identify.ts";
 import { networkOf } from "../../state/model/network.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
-import { type BootOffer, bootOffer, bootFileOf } from "./boot-offer.ts";
+import { type BootOffer, bootOffer, bootFileName } from "./boot-offer.ts";
 import { type DhcpRequest, firmwareOf } from "./client.ts";
 import { rowOf } from "../../state/dhcp-options/option-table.ts";
 import type { Context } from "./ownership.ts";
@@ -13,43 +13,43 @@ import type { Context } from "./ownership.ts";
 /** The request that an event is about, with the matching node and the current time. */
 export type EventSubject = { request: DhcpRequest; node: ClusterNode | undefined; nowMs: number };
 
+type OfferDetails = {
+  ip?: Ipv4;
+  heldBy?: Mac | undefined;
+  network?: string | undefined;
+  server?: Ipv4;
+  boot?: BootOffer;
+};
+
 /** Returns the event for an offer. A proxyDHCP server assigns no address, and omits `ip`. */
-export function offered(
-  { request, node, nowMs }: EventSubject,
-  given: { ip?: Ipv4; heldBy?: Mac; network?: string; server?: Ipv4; answer?: BootOffer },
-): BootEvent {
+export function offered({ request, node, nowMs }: EventSubject, details: OfferDetails): BootEvent {
   const { mac, client, vendorClass } = request;
-  const { ip, heldBy, network, server, answer } = given;
-  const bootFile = answer === undefined ? undefined : bootFileOf(answer);
-  return {
+  const { ip, heldBy, network, server, boot } = details;
+  const bootFile = boot === undefined ? undefined : bootFileName(boot);
+  const event: BootEvent = {
     kind: "offered",
     ...subjectOf(mac, node),
     atMs: nowMs,
     client: client.kind,
     firmware: firmwareOf(client),
-    ...(ip === undefined ? {} : { ip }),
-    ...(heldBy === undefined ? {} : { heldBy }),
-    ...(network === undefined ? {} : { network }),
-    ...(server === undefined ? {} : { server }),
-    ...(vendorClass === undefined ? {} : { vendorClass }),
-    ...(bootFile === undefined ? {} : { bootFile }),
-    ...saidOf(request),
   };
+  if (ip !== undefined) event.ip = ip;
+  if (heldBy !== undefined) event.heldBy = heldBy;
+  if (network !== undefined) event.network = network;
+  if (server !== undefined) event.server = server;
+  if (vendorClass !== undefined) event.vendorClass = vendorClass;
+  if (bootFile !== undefined) event.bootFile = bootFile;
+  return Object.assign(event, saidOf(request));
 }
 
 /** Returns the event for an offered address, and a refusal event if the client's firmware has no loader. */
 export function offerEvents(context: Context, ip: Ipv4): BootEvent[] {
   const { request, node, view, link } = context;
-  const answer = bootOffer(request, node, view.site);
-  const network = view.site.networks.length === 1 ? undefined : networkOf(ip, link);
+  const boot = bootOffer(request, node, view.site);
+  const subnet = view.site.networks.length === 1 ? undefined : networkOf(ip, link)?.subnet;
+  const network = subnet === undefined ? undefined : formatSubnet(subnet);
   const heldBy = otherHolder(context, ip);
-  const given = {
-    ip,
-    answer,
-    ...(heldBy === undefined ? {} : { heldBy }),
-    ...(network === undefined ? {} : { network: formatSubnet(network.subnet) }),
-  };
-  return [offered(context, given), ...loaderRefusals(context, answer)];
+  return [offered(context, { ip, heldBy, network, boot }), ...loaderRefusals(context, boot)];
 }
 
 /**
@@ -63,13 +63,13 @@ function otherHolder({ request: { mac }, node, view, nowMs }: Context, ip: Ipv4)
 }
 
 /** Returns a refusal event if there is no loader for the machine's firmware. */
-export function loaderRefusals(subject: EventSubject, answer: BootOffer): BootEvent[] {
-  if (answer.kind !== "no-loader") return [];
-  return [refused(subject, `no boot loader is available for ${answer.architecture.name} firmware`)];
+export function loaderRefusals(subject: EventSubject, boot: BootOffer): BootEvent[] {
+  if (boot.kind !== "no-loader") return [];
+  return [refused(subject, `no boot loader is available for ${boot.architecture.name} firmware`)];
 }
 
 /** Returns a refusal event that lists the configured options that did not fit in a BOOTP reply. */
-export function noRoomEvents(subject: EventSubject, codes: readonly number[]): BootEvent[] {
+export function omittedOptionEvents(subject: EventSubject, codes: readonly number[]): BootEvent[] {
   if (codes.length === 0) return [];
   const names = codes.map((code) => rowOf(code)?.name ?? `option ${code}`).join(", ");
   return [refused(subject, `the BOOTP reply is too small for these options, so they were omitted: ${names}`)];

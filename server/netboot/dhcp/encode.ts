@@ -44,8 +44,8 @@ const nothing: readonly number[] = [];
  * 65280 bytes in its REQUEST.
  */
 export function replyLimit(maxMessageBytes: number | undefined): number {
-  const asked = maxMessageBytes ?? smallestLimit;
-  return Math.min(Math.max(asked, smallestLimit), largestLimit) - ipUdpBytes;
+  const announced = maxMessageBytes ?? smallestLimit;
+  return Math.min(Math.max(announced, smallestLimit), largestLimit) - ipUdpBytes;
 }
 
 /**
@@ -61,10 +61,10 @@ export function encode(
 ): Encoded {
   const { codes, values } = inOrder(packet.options);
   let size = headerBytes + endBytes;
-  for (const value of values) size += sizeOf(value);
+  for (const value of values) size += optionBytes(value);
   writer.reset();
   writeHeader(writer, packet);
-  if (size > maxBytes) return encodeCrowded(writer, packet, { codes, values }, maxBytes);
+  if (size > maxBytes) return encodeOverloaded(writer, packet, { codes, values }, maxBytes);
   writeText(writer, packet.sname, snameBytes);
   writeText(writer, packet.file, fileBytes);
   writer.u32(magicCookie);
@@ -76,7 +76,9 @@ export function encode(
 
 /** Returns true if all options fit into the options field of a message of at most `maxBytes`. */
 export function fits({ options }: DhcpPacket, maxBytes: number): boolean {
-  return options.values().reduce((size, value) => size + sizeOf(value), headerBytes + endBytes) <= maxBytes;
+  return (
+    options.values().reduce((size, value) => size + optionBytes(value), headerBytes + endBytes) <= maxBytes
+  );
 }
 
 /** Option codes and their values, as parallel arrays. */
@@ -108,7 +110,7 @@ function inOrder(options: ReadonlyMap<number, Uint8Array>): InOrder {
 }
 
 /** Encodes a message whose options do not all fit in the options field. */
-function encodeCrowded(
+function encodeOverloaded(
   writer: ByteWriter,
   packet: DhcpPacket,
   { codes, values }: InOrder,
@@ -135,30 +137,30 @@ type Placed = { code: number; value: Uint8Array };
 type Layout = { main: Placed[]; file: Placed[]; sname: Placed[]; dropped: number[] };
 
 /**
- * Distributes the options over the `options`, `file` and `sname` fields. `room` is the number of bytes available in the
+ * Distributes the options over the `options`, `file` and `sname` fields. `freeBytes` is the number of bytes available in the
  * `options` field.
  */
-function place(options: readonly Placed[], packet: DhcpPacket, room: number): Layout {
+function place(options: readonly Placed[], packet: DhcpPacket, freeBytes: number): Layout {
   const layout: Layout = { main: [], file: [], sname: [], dropped: [] };
   // Reserve space for option 82, because the relay drops a reply that does not echo the whole option (RFC 3046 section
   // 2.1.1).
   const relayAgent = packet.options.get(relayAgentCode);
-  let mainRoom = room - overloadBytes - (relayAgent === undefined ? 0 : sizeOf(relayAgent));
-  let fileRoom = packet.file === "" ? fileBytes - endBytes : 0;
-  let snameRoom = packet.sname === "" ? snameBytes - endBytes : 0;
+  let mainFree = freeBytes - overloadBytes - (relayAgent === undefined ? 0 : optionBytes(relayAgent));
+  let fileFree = packet.file === "" ? fileBytes - endBytes : 0;
+  let snameFree = packet.sname === "" ? snameBytes - endBytes : 0;
   for (const entry of options) {
-    const size = sizeOf(entry.value);
+    const size = optionBytes(entry.value);
     if (entry.code === relayAgentCode) {
       layout.main.push(entry);
-    } else if (size <= mainRoom) {
+    } else if (size <= mainFree) {
       layout.main.push(entry);
-      mainRoom -= size;
-    } else if (size <= fileRoom) {
+      mainFree -= size;
+    } else if (size <= fileFree) {
       layout.file.push(entry);
-      fileRoom -= size;
-    } else if (size <= snameRoom) {
+      fileFree -= size;
+    } else if (size <= snameFree) {
       layout.sname.push(entry);
-      snameRoom -= size;
+      snameFree -= size;
     } else {
       layout.dropped.push(entry.code);
     }
@@ -180,7 +182,7 @@ function writeOption(writer: ByteWriter, code: number, value: Uint8Array): void 
 }
 
 /** Returns the encoded size of an option, including the code and length bytes of each part. */
-function sizeOf(value: Uint8Array): number {
+function optionBytes(value: Uint8Array): number {
   return value.length + 2 * Math.max(1, Math.ceil(value.length / pieceBytes));
 }
 

@@ -124,7 +124,7 @@ export class LeaseWriter {
         { err: error, leases: latest.size },
         "cannot save DHCP leases; the requests were not acknowledged",
       );
-      for (const lease of latest.values()) this.#takeBack(lease);
+      for (const lease of latest.values()) this.#rollBack(lease);
       return false;
     }
     for (const lease of latest.values()) {
@@ -135,7 +135,7 @@ export class LeaseWriter {
   }
 
   /** Rolls back a lease that was not saved, unless the address has a newer lease that is waiting for its own commit. */
-  #takeBack(lease: Lease): void {
+  #rollBack(lease: Lease): void {
     if (this.#table.get(lease.ip) !== lease) return;
     this.#table.restore(lease.ip, this.#durable.get(lease.ip));
     this.#durable.delete(lease.ip);

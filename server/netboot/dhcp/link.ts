@@ -10,7 +10,7 @@ export type LinkFound =
   | { kind: "link"; link: Link }
   | { kind: "foreign"; reason: "foreign-relay" | "foreign-network" };
 
-type Asking = Pick<DhcpRequest, "packet" | "type" | "relay" | "subnetSelection">;
+type LinkFields = Pick<DhcpRequest, "packet" | "type" | "relay" | "subnetSelection">;
 
 /**
  * Finds the link that a request came from. The first of these that is present determines the link:
@@ -20,17 +20,17 @@ type Asking = Pick<DhcpRequest, "packet" | "type" | "relay" | "subnetSelection">
  * - the client's current address;
  * - the subnet of the server's interface.
  */
-export function linkOf({ packet, type, relay, subnetSelection }: Asking, networks: Link): LinkFound {
+export function findLink({ packet, type, relay, subnetSelection }: LinkFields, networks: Link): LinkFound {
   const { giaddr, ciaddr } = packet;
   const selected = relay.linkSelection ?? subnetSelection;
-  if (selected !== undefined) return around(selected, networks, "foreign-network");
-  if (giaddr !== noAddress) return around(giaddr, networks, "foreign-relay");
+  if (selected !== undefined) return linkContaining(selected, networks, "foreign-network");
+  if (giaddr !== noAddress) return linkContaining(giaddr, networks, "foreign-relay");
   // In a DISCOVER, `ciaddr` has no meaning.
-  if (ciaddr !== noAddress && type !== "DISCOVER") return around(ciaddr, networks, "foreign-network");
+  if (ciaddr !== noAddress && type !== "DISCOVER") return linkContaining(ciaddr, networks, "foreign-network");
   return { kind: "link", link: onWireOf(networks[0], networks) };
 }
 
-function around(ip: Ipv4, networks: Link, reason: "foreign-relay" | "foreign-network"): LinkFound {
+function linkContaining(ip: Ipv4, networks: Link, reason: "foreign-relay" | "foreign-network"): LinkFound {
   const network = networks.find(({ subnet }) => subnetContains(subnet, ip));
   return network === undefined
     ? { kind: "foreign", reason }

@@ -6,11 +6,9 @@ import { addressInUse } from "../../state/model/contact.ts";
 import type { DhcpRequest } from "./client.ts";
 import type { ConflictCheck, Verdict } from "./conflict-check.ts";
 import type { DhcpContacts } from "./contacts.ts";
-import { type Decision, foundTaken, type Note } from "./decide.ts";
+import { type LeaseUpdate, quarantineAfterProbe, type Reply } from "./decide.ts";
 import type { LeaseTable } from "./leases.ts";
 import { noAddress } from "./packet.ts";
-
-export type Reply = Decision & { kind: "reply" };
 
 export type OfferProbeDeps = {
   conflicts: ConflictCheck;
@@ -23,7 +21,7 @@ export type OfferProbeDeps = {
   /** Encodes a reply now, and returns the function that sends it. */
   postpone: (request: DhcpRequest, reply: Reply) => () => void;
   drop: (request: DhcpRequest, reason: string) => void;
-  save: (note: Note) => void;
+  save: (update: LeaseUpdate) => void;
 };
 
 /** Holds back an OFFER until a probe has shown that no other host uses its address. */
@@ -57,25 +55,25 @@ export class OfferProbes {
       return true;
     }
     counters.add("probe.asked");
-    // This record is replaced when the offer is sent.
+    // `why` shows the request as dropped until the OFFER is sent, which replaces this record.
     contacts.dropped(request, "probing");
     const send = postpone(request, reply);
-    const asker = { mac: request.mac, identity: request.identity };
-    conflicts.ask(ip, methodFor(request), (verdict) =>
-      verdict.kind === "taken" && verdict.mac !== asker.mac ? this.#avoid(ip, asker, verdict) : send(),
+    const client = { mac: request.mac, identity: request.identity };
+    conflicts.ask(ip, probeMethod(request), (verdict) =>
+      verdict.kind === "taken" && verdict.mac !== client.mac ? this.#quarantine(ip, client, verdict) : send(),
     );
     return false;
   }
 
   /**
-   * Does the same for the reserved address of a BMC. No other address can be offered instead, and no boot waits for it,
-   * so a busy server drops the request and does not skip the probe.
+   * Probes the reserved address of a BMC, and returns true if the OFFER can be sent now. A busy server drops the
+   * request instead of skipping the probe, because it has no other address to offer and no boot waits for a BMC.
    */
   mayOfferBmc(request: DhcpRequest, reply: Reply, ip: Ipv4): boolean {
     const { conflicts, leases, counters, log, postpone, drop } = this.#deps;
     const { mac } = request;
-    const method = methodFor(request);
-    // An echo does not show who has replied, and that may be the BMC itself.
+    const method = probeMethod(request);
+    // An ICMP echo reply has no MAC address, so it could come from the BMC itself if the BMC has had this lease.
     if (method === "echo" && leases.get(ip)?.mac === mac) return true;
     if (conflicts.isAsking(ip) || !conflicts.isReady) {
       drop(request, "probing");
@@ -92,18 +90,22 @@ export class OfferProbes {
   }
 
   /** Quarantines an address that is in use. No OFFER is sent: the client retries within seconds and gets another address. */
-  #avoid(ip: Ipv4, asker: Pick<DhcpRequest, "mac" | "identity">, verdict: Verdict & { kind: "taken" }): void {
+  #quarantine(
+    ip: Ipv4,
+    client: Pick<DhcpRequest, "mac" | "identity">,
+    verdict: Verdict & { kind: "taken" },
+  ): void {
     const { leases, counters, clock, save } = this.#deps;
     const nowMs = clock.nowMs();
     counters.add("probe.taken");
     const holder = leases.holder(ip, nowMs);
     // The address may have been reassigned during the probe.
-    if (holder?.kind === "machine" && holder.mac === asker.mac)
-      save(foundTaken(ip, asker, verdict.mac, nowMs));
+    if (holder?.kind === "machine" && holder.mac === client.mac)
+      save(quarantineAfterProbe(ip, client, verdict.mac, nowMs));
   }
 }
 
-/** ARP does not reach a client behind a relay. */
-function methodFor({ packet }: DhcpRequest): "arp" | "echo" {
+/** Chooses ARP, or an ICMP echo for a client behind a relay, whose link ARP does not reach. */
+function probeMethod({ packet }: DhcpRequest): "arp" | "echo" {
   return packet.giaddr === noAddress ? "arp" : "echo";
 }

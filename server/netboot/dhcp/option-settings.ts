@@ -21,7 +21,7 @@ const nothing: Settings = new Map();
  * Returns the configured options for a node or an unknown machine. Precedence: the node, its groups in inheritance
  * order, the subnet, the site.
  */
-export function settingsOf(
+export function configuredOptions(
   node: ClusterNode | undefined,
   network: Network,
   site: Pick<DhcpSite, "options">,
@@ -55,7 +55,7 @@ export function resolverOf(
 ): { dns: readonly Ipv4[]; search: readonly string[] } {
   const network = networkOf(node.ip, site.networks);
   if (network === undefined) return { dns: [], search: [] };
-  const settings = settingsOf(node, network, site, directory);
+  const settings = configuredOptions(node, network, site, directory);
   const [dns, domain, domains] = [option.dns, option.domain, option.domainSearch].map(
     ({ code }) => settings.get(code)?.value,
   );
@@ -77,7 +77,7 @@ export function ntpServersOf(
   directory: Pick<Directory, "lineage">,
 ): readonly Ipv4[] {
   const network = networkOf(node.ip, site.networks) ?? site.networks[0];
-  const value = settingsOf(node, network, site, directory).get(option.ntpServers.code)?.value;
+  const value = configuredOptions(node, network, site, directory).get(option.ntpServers.code)?.value;
   return value === undefined ? [] : option.ntpServers.value.decode(value);
 }
 

@@ -40,17 +40,22 @@ export function bmcAddress(mac: Mac, { directory }: DhcpView, link: Link): Ipv4 
  */
 export type Ownership = "own" | "free" | "taken";
 
+/** Returns the fixed address of a node or a BMC, or undefined for an unknown machine, which uses the pool. */
+export function reservedAddress({ node, bmcIp }: Context): Ipv4 | undefined {
+  return node?.ip ?? bmcIp;
+}
+
 /**
  * Returns the address that was offered to this client. This is needed for a REQUEST that contains no address. The
  * client in the npm package `dhcp` sends such requests.
  */
 export function offeredAddress(context: Context): Ipv4 | undefined {
-  return context.node?.ip ?? context.bmcIp ?? lastAddress(context);
+  return reservedAddress(context) ?? lastAddress(context);
 }
 
 /** Determines whether this client may have the address. */
 export function ownership(ip: Ipv4, context: Context): Ownership {
-  const reserved = context.node?.ip ?? context.bmcIp;
+  const reserved = reservedAddress(context);
   if (reserved !== undefined) return ip === reserved ? "own" : "taken";
   return poolOwnership(ip, context);
 }
@@ -72,8 +77,8 @@ function poolOwnership(ip: Ipv4, context: Context): Ownership {
  * head or a router.
  */
 function mayUse(ip: Ipv4, { link, view: { directory, site } }: Pick<Context, "link" | "view">): boolean {
-  const isOfNode = (directory.byIp(ip) ?? site.runningNodes?.().idAt(ip)) !== undefined;
-  return ip !== site.address && link.every(({ router }) => ip !== router) && !isOfNode;
+  const isReserved = (directory.byIp(ip) ?? site.runningNodes?.().idAt(ip)) !== undefined;
+  return ip !== site.address && link.every(({ router }) => ip !== router) && !isReserved;
 }
 
 /**
@@ -109,7 +114,7 @@ export function exhaustedLinks(view: DhcpView, nowMs: number): Link[] {
  * class. Many BMCs send no distinctive vendor class. If a management network is configured, the limit therefore applies
  * to every client that is not booting.
  */
-export function mustSparePool(context: Context): boolean {
+export function isPoolReserved(context: Context): boolean {
   const { request, view, nowMs, link } = context;
   const isLimited = view.site.management === undefined ? isBmc(request) : request.client.kind === "system";
   return isLimited && lastAddress(context) === undefined && view.leases.isHalfFull(link[0].wire, nowMs);
@@ -125,11 +130,12 @@ function lastAddress({ request, view, nowMs, link: [{ wire }] }: Context): Ipv4 
  * non-authoritative server ignores all other requests, because those requests may be meant for another server (RFC 2131
  * section 4.3.2).
  */
-export function knows(asked: Ipv4, { request, view, link, node, bmcIp }: Context): boolean {
+export function knowsClientOrAddress(requested: Ipv4, context: Context): boolean {
+  const { request, view, link } = context;
   return (
-    (node ?? bmcIp) !== undefined ||
+    reservedAddress(context) !== undefined ||
     view.leases.poolLeaseOf(link[0].wire, request.mac) !== undefined ||
-    view.directory.byIp(asked) !== undefined ||
-    view.site.networks.some((network) => poolOf(asked, network) !== undefined)
+    view.directory.byIp(requested) !== undefined ||
+    view.site.networks.some((network) => poolOf(requested, network) !== undefined)
   );
 }

@@ -3,7 +3,7 @@ import type { DhcpClientKind } from "../../state/model/boot-event.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { type Mac, macToBytes } from "../../base/lib/mac.ts";
 import type { BootingClient, DhcpClient, DhcpRequest } from "./client.ts";
-import { settingsOf } from "./option-settings.ts";
+import { configuredOptions } from "./option-settings.ts";
 import { printOption, wireOrder } from "../../state/dhcp-options/option-table.ts";
 import { networkOf } from "../../state/model/network.ts";
 import { bootRequest, type DhcpPacket, ethernet, noAddress } from "./packet.ts";
@@ -50,7 +50,7 @@ export function previewProxy(node: ClusterNode, site: BootSite, firmware: string
     { kind: "ipxe", http: true, architecture },
   ];
   return clients.map((client) => {
-    const reply = proxyOffer(requestOf(mac, client), client, node, site).packet;
+    const reply = proxyOffer(exampleRequest(mac, client), client, node, site).packet;
     return { client: client.kind, options: reply === undefined ? [] : printed(reply) };
   });
 }
@@ -63,8 +63,13 @@ function printedReply(
   const [mac] = node.macs;
   const network = networkOf(node.ip, site.networks);
   if (mac === undefined || network === undefined) return [];
-  const settings = settingsOf(node, network, site, directory);
-  const reply = leaseReply("ACK", requestOf(mac, client), { ip: node.ip, node, network, settings }, site);
+  const settings = configuredOptions(node, network, site, directory);
+  const reply = leaseReply(
+    "ACK",
+    exampleRequest(mac, client),
+    { ip: node.ip, node, network, settings },
+    site,
+  );
   return printed(reply).map((line) => {
     const from = settings.get(line.code ?? 0)?.from;
     return { ...line, ...(from === undefined ? {} : { from }) };
@@ -82,7 +87,7 @@ function printed(reply: DhcpPacket): PrintedOption[] {
   return lines;
 }
 
-function requestOf(mac: Mac, client: DhcpClient): DhcpRequest {
+function exampleRequest(mac: Mac, client: DhcpClient): DhcpRequest {
   const chaddr = new Uint8Array(16);
   chaddr.set(macToBytes(mac));
   return {

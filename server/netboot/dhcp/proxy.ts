@@ -6,10 +6,10 @@ import type { ClusterNode } from "../../state/model/node.ts";
 import type { UuidSightings } from "../../state/model/uuid-sightings.ts";
 import { type BootOffer, bootOffer, proxyFields } from "./boot-offer.ts";
 import type { BootingClient, DhcpRequest } from "./client.ts";
-import { type Destination, destinationOf } from "./destination.ts";
+import { type Destination, replyDestination } from "./destination.ts";
 import { loaderRefusals, offered } from "./dhcp-events.ts";
 import { withIpxeRetries } from "./ipxe-retries.ts";
-import { linkOf } from "./link.ts";
+import { findLink } from "./link.ts";
 import { option, optionOf, readClientOption } from "../../state/dhcp-options/option-table.ts";
 import type { DhcpPacket } from "./packet.ts";
 import { commonOptions, replyHeader } from "./reply.ts";
@@ -53,7 +53,7 @@ const bootItem = 71;
  */
 export function decideProxy(request: DhcpRequest, view: ProxyView, nowMs: number): ProxyDecision {
   const { client } = request;
-  const link = linkOf(request, view.site.networks);
+  const link = findLink(request, view.site.networks);
   if (link.kind === "foreign") return ignore(link.reason);
   if (request.type === "REQUEST") return ignore("other-server", takenAddress(request, view, nowMs));
   if (client.kind === "system") return ignore("not-booting");
@@ -68,8 +68,8 @@ export function decideProxy(request: DhcpRequest, view: ProxyView, nowMs: number
     kind: "reply",
     type: "OFFER",
     packet: offer,
-    to: destinationOf("OFFER", request),
-    events: [offered(subject, { answer })],
+    to: replyDestination("OFFER", request),
+    events: [offered(subject, { boot: answer })],
   };
 }
 
@@ -100,7 +100,7 @@ export function proxyOffer(
  */
 export function decideBootServer(request: DhcpRequest, view: ProxyView, nowMs: number): ProxyDecision {
   const { packet, client, serverId } = request;
-  const link = linkOf(request, view.site.networks);
+  const link = findLink(request, view.site.networks);
   if (link.kind === "foreign") return ignore(link.reason);
   if (request.type !== "REQUEST" && request.type !== "INFORM") return ignore("not-asked");
   if (serverId !== undefined && serverId !== view.site.address) return ignore("other-server");

@@ -6,7 +6,7 @@ import type { DhcpRequest } from "./client.ts";
 import { type Settings, withSettings } from "./option-settings.ts";
 import { option, optionOf } from "../../state/dhcp-options/option-table.ts";
 import { withIpxeRetries } from "./ipxe-retries.ts";
-import { keptFor } from "./kept.ts";
+import { memoize } from "./memoize.ts";
 import { type DhcpPacket, bootReply, broadcastFlag, fileBytes, noAddress } from "./packet.ts";
 import type { DhcpSite } from "./site.ts";
 
@@ -28,7 +28,7 @@ export function leaseReply(
 ): DhcpPacket {
   const { ip, node } = grant;
   const boot = bootFields(bootOffer(request, node, site), site);
-  const options = together(
+  const options = mergeOptions(
     commonOptions(type, request, site),
     leaseTimes(grant.network),
     networkOptions(grant),
@@ -47,7 +47,7 @@ export function leaseReply(
 export function informReply(request: DhcpRequest, grant: Omit<Grant, "ip">, site: DhcpSite): DhcpPacket {
   const { node } = grant;
   const boot = bootFields(bootOffer(request, node, site), site);
-  const options = together(commonOptions("ACK", request, site), networkOptions(grant), boot.options);
+  const options = mergeOptions(commonOptions("ACK", request, site), networkOptions(grant), boot.options);
   const reply = replyHeader(request.packet);
   reply.ciaddr = request.packet.ciaddr;
   setBootHeader(reply, boot, grant.settings);
@@ -64,12 +64,12 @@ export function setBootHeader(
   boot: Pick<BootFields, "siaddr" | "file">,
   settings: Settings,
 ): void {
-  const textOf = (code: number): string | undefined => {
+  const configuredText = (code: number): string | undefined => {
     const value = settings.get(code)?.value;
     return value === undefined ? undefined : option.bootFile.value.decode(value);
   };
-  const file = textOf(option.bootFile.code) ?? boot.file;
-  const server = textOf(option.tftpServer.code);
+  const file = configuredText(option.bootFile.code) ?? boot.file;
+  const server = configuredText(option.tftpServer.code);
   reply.siaddr = (server === undefined ? undefined : parseIpv4(server)) ?? boot.siaddr;
   reply.file = file.length < fileBytes ? file : "";
 }
@@ -83,12 +83,12 @@ export function nakReply(request: DhcpRequest, message: string, site: DhcpSite):
   return {
     ...header,
     flags: header.giaddr === noAddress ? header.flags : header.flags | broadcastFlag,
-    options: together(commonOptions("NAK", request, site), [optionOf(option.message, message)]),
+    options: mergeOptions(commonOptions("NAK", request, site), [optionOf(option.message, message)]),
   };
 }
 
 /** Merges lists of options. If a code occurs twice, the later value is used. */
-function together(...parts: readonly Options[]): Map<number, Uint8Array> {
+function mergeOptions(...parts: readonly Options[]): Map<number, Uint8Array> {
   const options = new Map<number, Uint8Array>();
   for (const part of parts) for (const [code, value] of part) options.set(code, value);
   return options;
@@ -99,7 +99,7 @@ export function noAddressReply(request: DhcpRequest, site: DhcpSite): DhcpPacket
   const doNotAutoConfigure = 0;
   return {
     ...replyHeader(request.packet),
-    options: together(commonOptions("OFFER", request, site), [
+    options: mergeOptions(commonOptions("OFFER", request, site), [
       optionOf(option.autoConfigure, doNotAutoConfigure),
     ]),
   };
@@ -153,23 +153,23 @@ const messageTypes = {
   NAK: optionOf(option.messageType, "NAK"),
 };
 
-const serverId = keptFor((site: Pick<DhcpSite, "address">) => optionOf(option.serverId, site.address));
+const serverId = memoize((site: Pick<DhcpSite, "address">) => optionOf(option.serverId, site.address));
 
-const leaseTimes = keptFor(({ leaseSeconds }: Network): Options => [
+const leaseTimes = memoize(({ leaseSeconds }: Network): Options => [
   optionOf(option.leaseSeconds, leaseSeconds),
   // T1 and T2 default to half and seven eighths of the lease time (RFC 2131 section 4.4.5).
   optionOf(option.renewSeconds, Math.floor(leaseSeconds / 2)),
   optionOf(option.rebindSeconds, Math.floor((leaseSeconds * 7) / 8)),
 ]);
 
-const hostname = keptFor((node: ClusterNode) => optionOf(option.hostname, node.name));
+const hostname = memoize((node: ClusterNode) => optionOf(option.hostname, node.name));
 
 function networkOptions({ network, node }: Omit<Grant, "ip">): Options {
   const options = optionsOfNetwork(network);
   return node === undefined ? options : [...options, hostname(node)];
 }
 
-const optionsOfNetwork = keptFor((network: Network): Options => {
+const optionsOfNetwork = memoize((network: Network): Options => {
   const options: Options = [
     optionOf(option.subnetMask, netmaskOf(network.subnet)),
     optionOf(option.broadcast, broadcastOf(network.subnet)),

@@ -2,25 +2,26 @@ import { ByteWriter } from "../../base/lib/bytes.ts";
 import type { Clock, ClockStep } from "../../base/lib/clock.ts";
 import { DecodeError } from "../../base/lib/errors.ts";
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../base/lib/ipv4.ts";
+import type { Mac } from "../../base/lib/mac.ts";
 import type { Record as RecordEvent } from "../../state/model/boot-event.ts";
 import type { NoteContact } from "../../state/model/contact.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { Lease } from "../../state/model/node.ts";
 import { type DatagramPort, type OpenDatagramPort, openDatagramPort } from "../../base/net/datagram-port.ts";
 import type { LinkSender } from "../../base/net/link-sender.ts";
-import { type Admission, admissionFor, beginsExchange } from "./admission.ts";
+import { type Admission, admissionFor, isDiscover } from "./admission.ts";
 import { type DhcpRequest, readRequest } from "./client.ts";
 import { DhcpContacts } from "./contacts.ts";
 import { Counters, namesUnder } from "../../base/lib/counters.ts";
-import { type Decision, type Note, decide } from "./decide.ts";
+import { type Decision, decide, type LeaseUpdate, type Reply } from "./decide.ts";
 import { decodeLeniently } from "./decode.ts";
-import { everybody } from "./destination.ts";
+import { limitedBroadcast } from "./destination.ts";
 import { encode, replyLimit } from "./encode.ts";
 import { type LeaseStore, LeaseWriter } from "./lease-writer.ts";
 import type { LeaseNameIndex } from "./lease-names.ts";
 import { leaseAfterStep, shortenedLeases } from "./lease-times.ts";
 import { LeaseTable } from "./leases.ts";
-import { OfferProbes, type Reply } from "./offer-probes.ts";
+import { OfferProbes } from "./offer-probes.ts";
 import { openConflictCheck, openReplyLink, type RawSocketOptions } from "./raw-sockets.ts";
 import type { BootUrls, DhcpSite, DhcpView } from "./site.ts";
 import { UuidSightings } from "../../state/model/uuid-sightings.ts";
@@ -81,13 +82,13 @@ const sentName = namesUnder("sent");
 const droppedName = namesUnder("dropped");
 
 /** The server checks its backlog after this many datagrams, or after a millisecond if that comes first. */
-const datagramsPerLook = 32;
+const datagramsPerCheck = 32;
 
 /**
  * The pause between two reads of the socket. Requests that arrive during the pause are handled as a batch, and their
  * leases are saved in one write. An idle server answers the first request immediately.
  */
-const betweenLooksMs = 1;
+const readPauseMs = 1;
 
 /** The maximum length of a request. dnsmasq has the same limit. */
 const longestRequestBytes = 16_384;
@@ -96,8 +97,9 @@ const longestRequestBytes = 16_384;
  * Under overload, at most this many dropped packets are recorded for the `why` command between two checks of the
  * backlog. Further dropped packets are only counted.
  */
-const shedTracesPerLook = 4;
+const tracedDropsPerCheck = 4;
 
+/** Connects the socket, `decide` and the lease store. Each request begins in `#serveDatagram`. */
 class Server {
   readonly #options: DhcpServerOptions;
   readonly #site: DhcpSite;
@@ -107,17 +109,17 @@ class Server {
   /**
    * The buffer that is reused for encoding all replies. Each reply is sent or copied before the next one is encoded.
    */
-  readonly #reply = new ByteWriter(2048);
+  readonly #replyBuffer = new ByteWriter(2048);
   #view: DhcpView;
   #writer: LeaseWriter;
   #port: DatagramPort | undefined;
   #probes: OfferProbes | undefined;
   /** Sends unicast replies to clients that have no address yet. */
-  #link: LinkSender | undefined;
+  #linkSender: LinkSender | undefined;
   #admission: Admission = "all";
-  #lookedAtMs = 0;
-  #untilLook = 0;
-  #hasLeases = false;
+  #checkedAtMs = 0;
+  #datagramsUntilCheck = 0;
+  #hasLoadedLeases = false;
 
   constructor(options: DhcpServerOptions) {
     this.#options = options;
@@ -125,7 +127,7 @@ class Server {
     this.#site = { ...options.config, urls: options.urls };
     // With a non-standard UDP port (tests, a second head), the client port is the server port plus one, like 67 and 68.
     this.#ports = { server: options.config.ports.dhcp, client: options.config.ports.dhcp + 1 };
-    this.#view = this.#viewOf([]);
+    this.#view = this.#createView([]);
     this.#writer = new LeaseWriter(this.#view.leases, options.store, options.log);
   }
 
@@ -135,38 +137,200 @@ class Server {
     this.#writer.correct(this.leases().map((lease) => leaseAfterStep(lease, step, this.#site.networks)));
   }
 
+  /** Serves one datagram from the socket. Never throws, so that a bad packet cannot stop the server. */
+  #serveDatagram(bytes: Uint8Array): void {
+    this.#counters.add("received");
+    const nowMs = this.#options.clock.nowMs();
+
+    this.#checkBacklog(nowMs);
+    if (this.#admission === "none") return this.#shedLoad(bytes, "overloaded");
+    if (this.#admission === "finish" && isDiscover(bytes)) return this.#shedLoad(bytes, "busy");
+
+    try {
+      const parsed = readRequest(decodeLeniently(bytes), bytes.length);
+      if (parsed.kind === "ignore") return this.#dropDatagram(bytes, parsed.reason);
+      const { request } = parsed;
+      this.#counters.add(receivedName(request.type));
+      this.#view.sightings.note(request, nowMs);
+
+      const decision = decide(request, this.#view, nowMs);
+      this.#applyDecision(request, decision);
+    } catch (error) {
+      if (error instanceof DecodeError)
+        return this.#dropDatagram(bytes, `malformed.${error.code}`, error.message);
+      this.#dropDatagram(bytes, "defect");
+      this.#options.log.error({ err: error }, "DHCP: cannot process a request");
+    }
+  }
+
+  /**
+   * Updates `#admission`, which determines the requests that are accepted, from the backlogs of the socket and the
+   * disk. To save time, the check is skipped for most datagrams.
+   */
+  #checkBacklog(nowMs: number): void {
+    this.#datagramsUntilCheck -= 1;
+    const { isBehind, isFull } = this.#writer;
+    const isDue = this.#datagramsUntilCheck <= 0 || nowMs !== this.#checkedAtMs || isFull;
+    if (!isDue) return;
+    this.#datagramsUntilCheck = datagramsPerCheck;
+    this.#checkedAtMs = nowMs;
+    const status = this.#port?.status();
+    this.#admission = admissionFor({
+      queuedBytes: status?.waitingBytes ?? 0,
+      queueBytes: status?.receiveBufferBytes ?? 0,
+      commitsBehind: isBehind,
+      commitsFull: isFull,
+    });
+  }
+
+  #applyDecision(request: DhcpRequest, decision: Decision): void {
+    switch (decision.kind) {
+      case "reply": {
+        if (this.#claimOfferedAddress(request, decision)) this.#saveAndSend(request, decision);
+        return;
+      }
+      case "update": {
+        this.#contacts.answered(request, "no reply is needed", request.packet);
+        return this.#saveUpdate(decision);
+      }
+      case "ignore": {
+        this.#drop(request, decision.reason);
+        return this.#recordEvents(decision);
+      }
+    }
+  }
+
+  /**
+   * Holds an offered pool address for the client, and probes an address that another host may use. Returns true if the
+   * reply can be sent now. Otherwise, `OfferProbes` sends it after the probe, or drops the request.
+   */
+  #claimOfferedAddress(request: DhcpRequest, reply: Reply): boolean {
+    const { hold, bmcIp } = reply;
+    if (this.#probes === undefined) {
+      if (hold !== undefined) this.#view.leases.hold(hold.ip, request.mac, hold.untilMs);
+      return true;
+    }
+    if (hold !== undefined) return this.#probes.mayOffer(request, reply, hold);
+    if (bmcIp !== undefined) return this.#probes.mayOfferBmc(request, reply, bmcIp);
+    return true;
+  }
+
+  /** Encodes a reply, and sends it when its leases are on disk. An OFFER has no leases, so it is sent at once. */
+  #saveAndSend(request: DhcpRequest, reply: Reply): void {
+    const bytes = this.#encode(request, reply);
+    if (reply.leases.length === 0) {
+      this.#send(request, reply, bytes);
+      return this.#recordEvents(reply);
+    }
+    // Copy the reply, because the shared buffer is reused before the lease is saved. `Buffer.from` uses Node's buffer
+    // pool; allocating a new ArrayBuffer would take longer than handling the packet.
+    const copy = Buffer.from(bytes);
+    this.#writer.save(reply.leases, (saved) => {
+      if (!saved) return this.#drop(request, "not-saved");
+      this.#send(request, reply, copy);
+      this.#recordEvents(reply);
+    });
+  }
+
+  /** Encodes a reply. The result is valid only until the next reply is encoded. */
+  #encode({ mac, maxMessageBytes }: DhcpRequest, { packet }: Reply): Uint8Array {
+    const { bytes, dropped } = encode(packet, replyLimit(maxMessageBytes), this.#replyBuffer);
+    if (dropped.length > 0) {
+      this.#options.log.warn(
+        { mac, options: dropped },
+        "DHCP: options were omitted because the reply would exceed the client's size limit",
+      );
+    }
+    return bytes;
+  }
+
+  #send(request: DhcpRequest, { packet, type, to }: Reply, bytes: Uint8Array): void {
+    if (this.#port === undefined) return; // The server has stopped. The client will retry.
+    if (this.#options.isActive?.() === false) return this.#drop(request, "not-active");
+    this.#contacts.answered(request, type, packet);
+    this.#options.log.debug({ mac: request.mac, type, ip: packet.yiaddr, to: to.address }, "DHCP reply");
+    this.#counters.add(sentName(type));
+
+    const port = this.#ports[to.port];
+    if (to.mac === undefined) this.#port.send(bytes, ipv4ToNumber(to.address), port);
+    else if (!this.#sendFrame(bytes, to.mac, to.address, port))
+      this.#port.send(bytes, ipv4ToNumber(limitedBroadcast), port);
+  }
+
+  /** Unicasts to a client that does not answer ARP yet. Returns false if the reply must be broadcast instead. */
+  #sendFrame(bytes: Uint8Array, mac: Mac, address: Ipv4, port: number): boolean {
+    if (this.#linkSender === undefined) return false;
+    const isSent = this.#linkSender.send(bytes, { mac, address: ipv4ToNumber(address), port });
+    if (!isSent) this.#counters.add("unicast-failed");
+    return isSent;
+  }
+
+  #saveUpdate(update: LeaseUpdate): void {
+    if (update.leases.length === 0) return this.#recordEvents(update);
+    this.#writer.save(update.leases, (saved) => {
+      if (!saved) return this.#counters.add("dropped.not-saved");
+      this.#recordEvents(update);
+    });
+  }
+
+  /** Passes the boot events of a decision to the tracker, and also logs why a machine was refused. */
+  #recordEvents({ events }: Decision): void {
+    for (const event of events) {
+      if (event.kind === "refused") this.#options.log.warn({ mac: event.mac }, `DHCP: ${event.message}`);
+      this.#options.record(event);
+    }
+  }
+
+  /** Drops a datagram under overload, without decoding it. */
+  #shedLoad(bytes: Uint8Array, reason: "busy" | "overloaded"): void {
+    this.#counters.add(droppedName(reason));
+    const datagramsSinceCheck = datagramsPerCheck - this.#datagramsUntilCheck;
+    if (datagramsSinceCheck < tracedDropsPerCheck) this.#contacts.unread(bytes, reason);
+  }
+
+  /** Drops a datagram that is not a usable request. */
+  #dropDatagram(bytes: Uint8Array, reason: string, detail = reason): void {
+    this.#counters.add(droppedName(reason));
+    this.#contacts.unread(bytes, detail);
+  }
+
+  #drop(request: DhcpRequest, reason: string): void {
+    this.#counters.add(droppedName(reason));
+    this.#contacts.dropped(request, reason);
+  }
+
   async start(): Promise<void> {
     const { store, log, config, clock } = this.#options;
-    if (!this.#hasLeases) {
-      this.#view = this.#viewOf(await store.loadLeases());
+    if (!this.#hasLoadedLeases) {
+      this.#view = this.#createView(await store.loadLeases());
       this.#writer = new LeaseWriter(this.#view.leases, store, log);
       this.#writer.correct(shortenedLeases(this.leases(), clock.nowMs(), this.#site.networks));
-      this.#hasLeases = true;
+      this.#hasLoadedLeases = true;
     }
     this.#probes = this.#openProbes();
-    this.#link = openReplyLink(this.#options);
+    this.#linkSender = openReplyLink(this.#options);
     // Bind to the wildcard address in order to receive broadcasts. The socket is also bound to one interface, so
     // packets from other interfaces do not reach it.
     const address = "0.0.0.0" as Ipv4;
     this.#port = await (this.#options.openPort ?? openDatagramPort)(
       { device: config.interface, address, port: this.#ports.server },
       {
-        onDatagram: (bytes) => this.#receive(bytes),
+        onDatagram: (bytes) => this.#serveDatagram(bytes),
         onSendFault: (fault) => {
           this.#counters.add("send-failed");
           log.warn({ error: fault.name, to: ipv4FromNumber(fault.address) }, "DHCP: cannot send a reply");
         },
         onError: (error) => log.error({ err: error }, "DHCP socket error"),
       },
-      { restMs: betweenLooksMs, datagramBytes: longestRequestBytes },
+      { restMs: readPauseMs, datagramBytes: longestRequestBytes },
     );
   }
 
   async stop(): Promise<void> {
     this.#probes?.stop();
     this.#probes = undefined;
-    this.#link?.close();
-    this.#link = undefined;
+    this.#linkSender?.close();
+    this.#linkSender = undefined;
     this.#port?.close();
     this.#port = undefined;
     await this.#writer.idle();
@@ -174,7 +338,9 @@ class Server {
 
   counters(): Readonly<Record<string, number>> {
     const overflowed = this.#port?.status().overflowed ?? 0;
-    return { ...this.#counters.all(), ...(overflowed > 0 ? { "dropped.buffer-full": overflowed } : {}) };
+    const counters = { ...this.#counters.all() };
+    if (overflowed > 0) counters["dropped.buffer-full"] = overflowed;
+    return counters;
   }
 
   leases(): readonly Lease[] {
@@ -216,15 +382,15 @@ class Server {
         const bytes = Buffer.from(this.#encode(request, reply));
         return () => {
           this.#send(request, reply, bytes);
-          this.#tell(reply);
+          this.#recordEvents(reply);
         };
       },
       drop: (request, reason) => this.#drop(request, reason),
-      save: (note) => this.#note(note),
+      save: (update) => this.#saveUpdate(update),
     });
   }
 
-  #viewOf(leases: readonly Lease[]): DhcpView {
+  #createView(leases: readonly Lease[]): DhcpView {
     const { directory } = this.#options;
     const { networks } = this.#site;
     return {
@@ -233,143 +399,5 @@ class Server {
       sightings: new UuidSightings(),
       site: this.#site,
     };
-  }
-
-  /** Handles one datagram. Never throws, so that a bad packet cannot stop the server. */
-  #receive(bytes: Uint8Array): void {
-    this.#counters.add("received");
-    const nowMs = this.#options.clock.nowMs();
-    this.#look(nowMs);
-    if (this.#admission === "none") return this.#shed(bytes, "overloaded");
-    if (this.#admission === "finish" && beginsExchange(bytes)) return this.#shed(bytes, "busy");
-    try {
-      const reading = readRequest(decodeLeniently(bytes), bytes.length);
-      if (reading.kind === "ignore") return this.#dropUnread(bytes, reading.reason);
-      const { request } = reading;
-      this.#counters.add(receivedName(request.type));
-      this.#view.sightings.note(request, nowMs);
-      this.#carryOut(request, decide(request, this.#view, nowMs));
-    } catch (error) {
-      if (error instanceof DecodeError)
-        return this.#dropUnread(bytes, `malformed.${error.code}`, error.message);
-      this.#dropUnread(bytes, "defect");
-      this.#options.log.error({ err: error }, "DHCP: cannot process a request");
-    }
-  }
-
-  #shed(bytes: Uint8Array, reason: "busy" | "overloaded"): void {
-    this.#counters.add(droppedName(reason));
-    if (datagramsPerLook - this.#untilLook < shedTracesPerLook) this.#contacts.unread(bytes, reason);
-  }
-
-  #dropUnread(bytes: Uint8Array, reason: string, detail = reason): void {
-    this.#counters.add(droppedName(reason));
-    this.#contacts.unread(bytes, detail);
-  }
-
-  #drop(request: DhcpRequest, reason: string): void {
-    this.#counters.add(droppedName(reason));
-    this.#contacts.dropped(request, reason);
-  }
-
-  /**
-   * Checks the server's backlog and updates `#admission`, which determines the requests that are accepted. To save
-   * time, the check is skipped for most datagrams.
-   */
-  #look(nowMs: number): void {
-    this.#untilLook -= 1;
-    const { isBehind, isFull } = this.#writer;
-    if (this.#untilLook > 0 && nowMs === this.#lookedAtMs && !isFull) return;
-    this.#untilLook = datagramsPerLook;
-    this.#lookedAtMs = nowMs;
-    const status = this.#port?.status();
-    this.#admission = admissionFor({
-      queuedBytes: status?.waitingBytes ?? 0,
-      queueBytes: status?.receiveBufferBytes ?? 0,
-      commitsBehind: isBehind,
-      commitsFull: isFull,
-    });
-  }
-
-  #carryOut(request: DhcpRequest, decision: Decision): void {
-    switch (decision.kind) {
-      case "ignore": {
-        this.#drop(request, decision.reason);
-        return this.#tell(decision);
-      }
-      case "note": {
-        this.#contacts.answered(request, "no reply is needed", request.packet);
-        return this.#note(decision);
-      }
-      case "reply": {
-        return this.#answer(request, decision);
-      }
-    }
-  }
-
-  #answer(request: DhcpRequest, reply: Reply): void {
-    const { hold, bmcIp } = reply;
-    if (hold !== undefined) {
-      if (this.#probes === undefined) this.#view.leases.hold(hold.ip, request.mac, hold.untilMs);
-      else if (!this.#probes.mayOffer(request, reply, hold)) return;
-    }
-    if (bmcIp !== undefined && this.#probes?.mayOfferBmc(request, reply, bmcIp) === false) return;
-    const bytes = this.#encode(request, reply);
-    if (reply.leases.length === 0) {
-      this.#send(request, reply, bytes);
-      return this.#tell(reply);
-    }
-    // Copy the reply, because the shared buffer is reused before the lease is saved. `Buffer.from` uses Node's buffer
-    // pool; allocating a new ArrayBuffer would take longer than handling the packet.
-    const kept = Buffer.from(bytes);
-    this.#writer.save(reply.leases, (saved) => {
-      if (!saved) return this.#drop(request, "not-saved");
-      this.#send(request, reply, kept);
-      this.#tell(reply);
-    });
-  }
-
-  #note(decision: Note): void {
-    if (decision.leases.length === 0) return this.#tell(decision);
-    this.#writer.save(decision.leases, (saved) => {
-      if (!saved) return this.#counters.add("dropped.not-saved");
-      this.#tell(decision);
-    });
-  }
-
-  /** Encodes a reply. The result is valid only until the next reply is encoded. */
-  #encode({ mac, maxMessageBytes }: DhcpRequest, { packet }: Reply): Uint8Array {
-    const { bytes, dropped } = encode(packet, replyLimit(maxMessageBytes), this.#reply);
-    if (dropped.length > 0) {
-      this.#options.log.warn(
-        { mac, options: dropped },
-        "DHCP: options were omitted because the reply would exceed the client's size limit",
-      );
-    }
-    return bytes;
-  }
-
-  #send(request: DhcpRequest, { packet, type, to }: Reply, bytes: Uint8Array): void {
-    if (this.#port === undefined) return; // the server has stopped; the client will retry
-    if (this.#options.isActive?.() === false) return this.#drop(request, "not-active");
-    const { mac } = request;
-    this.#contacts.answered(request, type, packet);
-    this.#options.log.debug({ mac, type, ip: packet.yiaddr, to: to.address }, "DHCP reply");
-    this.#counters.add(sentName(type));
-    const port = this.#ports[to.port];
-    let { address } = to;
-    if (to.mac !== undefined) {
-      if (this.#link?.send(bytes, { mac: to.mac, address: ipv4ToNumber(address), port }) === true) return;
-      if (this.#link !== undefined) this.#counters.add("unicast-failed");
-      address = everybody;
-    }
-    this.#port.send(bytes, ipv4ToNumber(address), port);
-  }
-
-  #tell({ events }: Decision): void {
-    for (const event of events) {
-      if (event.kind === "refused") this.#options.log.warn({ mac: event.mac }, `DHCP: ${event.message}`);
-      this.#options.record(event);
-    }
   }
 }

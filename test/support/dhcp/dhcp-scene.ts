@@ -224,7 +224,7 @@ export class Scene {
       this.view.leases.hold(decision.hold.ip, request.mac, decision.hold.untilMs);
     }
     for (const lease of decision.leases) this.view.leases.set(lease);
-    if (decision.kind === "note") return decision;
+    if (decision.kind === "update") return decision;
     const { bytes: reply } = encode(decision.packet, replyLimit(request.maxMessageBytes));
     return { ...decision, wire: decode(reply) };
   }
@@ -239,14 +239,14 @@ export class Scene {
   }
 }
 
-/** `OFFER 10.77.0.200`, `NAK`, `note`, `ignore no-record`: what happened, for assertions. */
+/** `OFFER 10.77.0.200`, `NAK`, `update`, `ignore no-record`: what happened, for assertions. */
 export function brief(outcome: Outcome): string {
   switch (outcome.kind) {
     case "ignore": {
       return `ignore ${outcome.reason}`;
     }
-    case "note": {
-      return "note";
+    case "update": {
+      return "update";
     }
     case "reply": {
       return outcome.type === "NAK" ? "NAK" : `${outcome.type} ${outcome.wire?.yiaddr}`;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { admissionFor, beginsExchange, type Load } from "../../../../server/netboot/dhcp/admission.ts";
+import { admissionFor, isDiscover, type Load } from "../../../../server/netboot/dhcp/admission.ts";
 import { encode } from "../../../../server/netboot/dhcp/encode.ts";
 import { ask, goldenPacket, select } from "../../../support/dhcp/dhcp-scene.ts";
 
@@ -16,12 +16,12 @@ test("the DHCP server limits requests only when its receive buffer or its disk i
 
 test("only a DISCOVER is recognised as the start of a DHCP exchange", () => {
   const anna = { mac: "52:54:00:00:00:0a" };
-  assert.equal(beginsExchange(encode(ask("DISCOVER", anna)).bytes), true);
+  assert.equal(isDiscover(encode(ask("DISCOVER", anna)).bytes), true);
   for (const name of ["edk2-x64-pxe-discover", "ipxe-bios-discover", "networkd-discover"]) {
-    assert.equal(beginsExchange(goldenPacket(name)), true, name);
+    assert.equal(isDiscover(goldenPacket(name)), true, name);
   }
   for (const packet of [select(anna, "10.77.0.200"), ask("RELEASE", anna), ask("INFORM", anna)]) {
-    assert.equal(beginsExchange(encode(packet).bytes), false);
+    assert.equal(isDiscover(encode(packet).bytes), false);
   }
-  for (let length = 0; length < 242; length += 1) assert.equal(beginsExchange(new Uint8Array(length)), false);
+  for (let length = 0; length < 242; length += 1) assert.equal(isDiscover(new Uint8Array(length)), false);
 });

@@ -116,7 +116,7 @@ test("a renewal without a relay is served from the subnet of the client's addres
   const inform = scene.send(ask("INFORM", { ...bert, ciaddr: ip("10.77.3.9") }));
   assert.deepEqual(read(inform.wire, option.routers), ["10.77.3.254"]);
   const give = ask("RELEASE", { ...anna, ciaddr: ip("10.77.2.200") });
-  assert.equal(brief(scene.at(301).send(give)), "note");
+  assert.equal(brief(scene.at(301).send(give)), "update");
 });
 
 test("a shared network allocates from the relay's subnet first, then from the other subnet", () => {
@@ -249,7 +249,7 @@ test("random requests never produce a duplicate or invalid address", () => {
         let outcome = scene.send(packet);
         if (what === "join" && outcome.wire !== undefined)
           outcome = scene.send(select(client, outcome.wire.yiaddr));
-        if (outcome.kind === "note") for (const lease of outcome.leases) holders.delete(lease.ip);
+        if (outcome.kind === "update") for (const lease of outcome.leases) holders.delete(lease.ip);
         if (outcome.kind !== "reply" || outcome.type !== "ACK" || outcome.wire === undefined) continue;
         const given = outcome.wire.yiaddr;
         const holder = holders.get(given);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../../support/general/fast-check.ts";
-import { resolverOf, settingsOf } from "../../../../server/netboot/dhcp/option-settings.ts";
+import { resolverOf, configuredOptions } from "../../../../server/netboot/dhcp/option-settings.ts";
 import { readOptionText } from "../../../../server/state/dhcp-options/option-text.ts";
 import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
 import { previewOptions } from "../../../../server/netboot/dhcp/preview.ts";
@@ -74,7 +74,7 @@ test("options take precedence in the order node, first group, second group, netw
           ]),
         );
         const { view, nodes } = sceneWith(set);
-        const settings = settingsOf(nodes[0], view.site.networks[0], view.site, view.directory);
+        const settings = configuredOptions(nodes[0], view.site.networks[0], view.site, view.directory);
         const codes = new Set(given.map(([, code]) => code));
         assert.deepEqual(new Set(settings.keys()), codes);
         for (const code of codes) {

@@ -293,7 +293,7 @@ test("only the lease holder can free an address with a RELEASE", () => {
       options: [optionOf(option.serverId, ip("10.77.0.1"))],
     });
   assert.equal(brief(scene.at(5).send(give(bert))), "ignore not-holder");
-  assert.equal(brief(scene.at(5).send(give(anna))), "note");
+  assert.equal(brief(scene.at(5).send(give(anna))), "update");
   assert.equal(scene.view.leases.get(ip("10.77.0.200"))?.state, "released");
   assert.equal(brief(scene.at(6).send(give(anna))), "ignore not-holder", "twice");
   assert.equal(scene.at(7).join(bert), "10.77.0.201", "never used comes before used");
@@ -312,7 +312,7 @@ test("a DECLINE quarantines the pool address for an hour", () => {
   scene.at(0).join(anna);
   const found = ask("DECLINE", { ...anna, options: [optionOf(option.requestedIp, ip("10.77.0.200"))] });
   const noted = scene.at(1).send(found);
-  assert.equal(brief(noted), "note");
+  assert.equal(brief(noted), "update");
   assert.deepEqual(noted.events, [
     {
       kind: "refused",
@@ -346,7 +346,7 @@ test("a DECLINE of a reserved address is reported, and the node still gets that 
   const noted = scene
     .at(1)
     .send(ask("DECLINE", { ...anna, options: [optionOf(option.requestedIp, ip("10.77.0.11"))] }));
-  assert.equal(brief(noted), "note");
+  assert.equal(brief(noted), "update");
   assert.deepEqual(messages(noted), ["refused"]);
   assert.equal(scene.at(12).join(anna), "10.77.0.11");
 });
