@@ -8,7 +8,7 @@ const buffer = Buffer.alloc(64 * 1024);
 
 const terminated = (text: string): Buffer => Buffer.from(`${text}\0`);
 
-/** Returns a file's attributes in the order of their names. It leaves out the SELinux label, which belongs to the head's policy. */
+/** Returns a file's attributes in the order of their names. */
 export function attributesOf(file: string): [name: string, value: Buffer][] {
   const libc = sharedLibc();
   const read = (length: bigint): Buffer => {
@@ -23,14 +23,15 @@ export function attributesOf(file: string): [name: string, value: Buffer][] {
   return read(listed)
     .toString("latin1")
     .split("\0")
-    .filter((name) => name !== "" && name !== "security.selinux")
+    .filter((name) => name !== "")
     .toSorted()
     .map((name) => [name, read(libc.lgetxattr(place, Buffer.from(`${name}\0`, "latin1"), buffer, size))]);
 }
 
-/** Returns a text that is equal for files with equal attributes. */
+/** Returns a text that is equal for files with equal attributes. It leaves out the SELinux label, which belongs to the head's policy. */
 export function attributesText(file: string): string {
   return attributesOf(file)
+    .filter(([name]) => name !== "security.selinux")
     .map(([name, value]) => `${JSON.stringify(name)}=${value.toString("hex")}`)
     .join();
 }

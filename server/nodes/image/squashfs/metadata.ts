@@ -172,7 +172,7 @@ class InodeWriter {
       [2, Number(stat.mode) & 0o7777],
       [2, this.ids.getOrInsert(Number(stat.uid), this.ids.size)],
       [2, this.ids.getOrInsert(Number(stat.gid), this.ids.size)],
-      [4, Number(BigInt.asUintN(32, stat.mtimeMs / 1000n))],
+      [4, Math.floor(Number(stat.mtimeMs) / 1000) >>> 0],
       [4, inode.number],
     ]);
     this.inodes.add(header, ...body);

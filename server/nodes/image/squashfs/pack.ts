@@ -51,6 +51,10 @@ export async function packSquashfs(job: SquashfsJob): Promise<void> {
     "-b",
     String(blockBytes),
     "-noappend",
+    // By default, a file that cannot be read becomes an empty one, and the exit status is 0.
+    "-exit-on-error",
+    // Without this option, -e also leaves out all hard links to a file.
+    "-wildcards",
     "-no-progress",
     "-quiet",
     "-mkfs-time",

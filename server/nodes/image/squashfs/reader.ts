@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { closeSync, openSync, readSync } from "node:fs";
 import { setImmediate as turn } from "node:timers/promises";
+import { crc32 } from "node:zlib";
 import { AppError } from "../../../base/lib/errors.ts";
 import {
   codecOf,
@@ -28,6 +29,8 @@ export class SquashfsReader {
   readonly #descriptor: number;
   /** The format allows no larger block. */
   readonly #stored = Buffer.allocUnsafeSlow(1024 * 1024);
+  /** Maps the position of each block of data to its checksum at the first reading. */
+  readonly #checksums = new Map<number, number>();
   #superblock: Buffer | undefined;
   #lastFragment: { fragment: Fragment; bytes: Buffer } | undefined;
 
@@ -41,15 +44,28 @@ export class SquashfsReader {
   }
 
   get superblock(): Buffer {
-    return (this.#superblock ??= this.read(0, superblockBytes));
+    return (this.#superblock ??= this.#read(0, superblockBytes));
   }
 
   get blockBytes(): number {
     return this.superblock.readUInt32LE(field.blockBytes);
   }
 
+  /**
+   * Returns a block of data as it is stored, which is valid until the next call.
+   * @throws AppError if it differs from what `contents` has read, because a new hash tree would hide that damage
+   */
+  storedBlock(position: number, length: number): Buffer {
+    const stored = this.#read(position, storedBytes(length), this.#stored);
+    const checksum = crc32(stored);
+    if (this.#checksums.getOrInsert(position, checksum) === checksum) return stored;
+    throw new AppError("conflict", `${this.#file} changed while it was read`, {
+      hint: "run the build again",
+    });
+  }
+
   /** Fills `buffer` from its start, and returns that part of it. */
-  read(position: number, length: number, buffer: Buffer = Buffer.allocUnsafe(length)): Buffer {
+  #read(position: number, length: number, buffer: Buffer = Buffer.allocUnsafe(length)): Buffer {
     const bytes = buffer.subarray(0, length);
     if (readSync(this.#descriptor, bytes, 0, length, position) === length) return bytes;
     throw new AppError("invalid", `${this.#file} is truncated`);
@@ -141,7 +157,7 @@ export class SquashfsReader {
   }
 
   #block(position: number, length: number): Buffer {
-    const stored = this.read(position, storedBytes(length), this.#stored);
+    const stored = this.storedBlock(position, length);
     return (length & plainDataBlock) === 0 ? codecOf(this.superblock).decompress(stored) : stored;
   }
 
@@ -154,7 +170,7 @@ export class SquashfsReader {
     if (length === 0) return [];
     // The superblock points at the list of the table's blocks, which follows them.
     const list = this.#position(field.fragmentTable);
-    const table = this.#table(Number(this.read(list, 8).readBigUInt64LE()), list);
+    const table = this.#table(Number(this.#read(list, 8).readBigUInt64LE()), list);
     return Array.from({ length }, (_, index) => ({
       start: Number(table.readBigUInt64LE(16 * index)),
       length: table.readUInt32LE(16 * index + 8),
@@ -164,8 +180,8 @@ export class SquashfsReader {
   #table(start: number, end: number): Buffer {
     const blocks: Buffer[] = [];
     for (let at = start; at < end;) {
-      const length = this.read(at, 2).readUInt16LE();
-      const stored = this.read(at + 2, length & ~plainTableBlock);
+      const length = this.#read(at, 2).readUInt16LE();
+      const stored = this.#read(at + 2, length & ~plainTableBlock);
       blocks.push((length & plainTableBlock) === 0 ? codecOf(this.superblock).decompress(stored) : stored);
       at += 2 + stored.length;
     }

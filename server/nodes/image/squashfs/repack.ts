@@ -4,16 +4,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { scratchDirectory } from "../../../../common/remove-tree.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { verityBlockBytes } from "../../../state/model/root-verity.ts";
-import {
-  type Extent,
-  field,
-  type Fragment,
-  gzipId,
-  inodeTypes,
-  storedBytes,
-  superblockBytes,
-  zstdId,
-} from "./format.ts";
+import { type Extent, field, type Fragment, gzipId, inodeTypes, superblockBytes, zstdId } from "./format.ts";
 import { encodeMetadata, type Inode, inodesOf } from "./metadata.ts";
 import { blockBytes, packSquashfs, type SquashfsJob } from "./pack.ts";
 import { type Contents, type Extents, SquashfsReader } from "./reader.ts";
@@ -101,14 +92,11 @@ async function packFiles(job: SquashfsJob, files: readonly Inode[], directory: s
   return file;
 }
 
-const copyBytes = 1024 * 1024;
-
 /** Writes a squashfs from its start to its end, and the superblock last. */
 class DataWriter {
   readonly extents: Extents = new Map();
   readonly fragments: Fragment[] = [];
   end = 0;
-  readonly #buffer = Buffer.allocUnsafeSlow(copyBytes);
   readonly #descriptor: number;
 
   constructor(file: string) {
@@ -124,13 +112,12 @@ class DataWriter {
   async copy(source: SquashfsReader, extents: Extents, signal: AbortSignal): Promise<void> {
     const copies = new Map<Fragment, Fragment>();
     const copyFragment = ({ start, length }: Fragment): Fragment => {
-      const copy = { start: this.#copyRange(source, start, storedBytes(length)), length };
+      const copy = { start: this.#copyBlocks(source, start, [length]), length };
       this.fragments.push(copy);
       return copy;
     };
     for (const [digest, extent] of extents) {
-      const bytes = extent.blocks.reduce((sum, length) => sum + storedBytes(length), 0);
-      const start = this.#copyRange(source, extent.start, bytes);
+      const start = this.#copyBlocks(source, extent.start, extent.blocks);
       const tail = extent.tail && {
         fragment: copies.getOrInsertComputed(extent.tail.fragment, copyFragment),
         offset: extent.tail.offset,
@@ -147,10 +134,11 @@ class DataWriter {
   }
 
   /** Returns the position of the copy. */
-  #copyRange(source: SquashfsReader, start: number, bytes: number): number {
-    for (let at = 0; at < bytes; at += copyBytes)
-      this.#append(source.read(start + at, Math.min(copyBytes, bytes - at), this.#buffer));
-    return this.end - bytes;
+  #copyBlocks(source: SquashfsReader, start: number, lengths: readonly number[]): number {
+    const copy = this.end;
+    for (const length of lengths)
+      if (length !== 0) this.#append(source.storedBlock(start + this.end - copy, length));
+    return copy;
   }
 
   #append(bytes: Buffer): void {

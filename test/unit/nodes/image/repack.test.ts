@@ -5,11 +5,16 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { execa } from "execa";
 import { silentLog } from "../../../../server/base/lib/log.ts";
-import { attributesText, setAttribute } from "../../../../server/nodes/image/file-attributes.ts";
+import {
+  attributesOf,
+  attributesText,
+  setAttribute,
+} from "../../../../server/nodes/image/file-attributes.ts";
 import type { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
 import { initrdFeaturesPlace } from "../../../../server/nodes/image/initrd/initrd.ts";
 import { onlyKernel } from "../../../../server/nodes/image/initrd/kernel.ts";
 import { createRootFile, readRootFile } from "../../../../server/nodes/image/root-file.ts";
+import { packSquashfs } from "../../../../server/nodes/image/squashfs/pack.ts";
 import { sealTree } from "../../../../server/nodes/image/tree.ts";
 import { findDamage } from "../../../../server/nodes/image/verity.ts";
 import { fakeSystem, modules } from "../../../support/images/fake-system.ts";
@@ -22,6 +27,7 @@ const noise = (seed: string, outputLength: number): Buffer =>
 
 const block = 128 * 1024;
 const epochSeconds = 1_700_000_000;
+const isRoot = process.getuid?.() === 0;
 
 function system(t: TestContext): Tree {
   const tree = fakeSystem(t);
@@ -32,8 +38,8 @@ function system(t: TestContext): Tree {
   return tree;
 }
 
-/** Creates a root file, and counts the bytes that mksquashfs gets. */
-async function pack(t: TestContext, tree: Tree, parent?: object) {
+/** Creates a root file, and counts the bytes that mksquashfs gets. `meanwhile` runs after the tree and the parent have been read. */
+async function pack(t: TestContext, tree: Tree, parent?: object, meanwhile?: () => Promise<void>) {
   const directory = temporaryDirectory(t);
   const [squashfs, sizes] = [join(directory, "rootfs.squashfs"), join(directory, "sizes")];
   const script = `#!/bin/sh\nfind "$1" -type f -printf '%s\\n' >>${sizes}\nPATH='${process.env.PATH}' exec mksquashfs "$@"\n`;
@@ -43,6 +49,7 @@ async function pack(t: TestContext, tree: Tree, parent?: object) {
   const environment = { PATH: `${directory}:${process.env.PATH}` };
   using reading = readRootFile(parent, t.signal);
   const earlier = await reading.contents;
+  await meanwhile?.();
   const options = { epochSeconds, signal: t.signal, environment, log: silentLog, earlier, fileDigests };
   const fields = await createRootFile(tree, onlyKernel(tree), squashfs, options);
   assert.equal(await findDamage(squashfs, fields.verity, fields.squashfsBytes), undefined);
@@ -56,7 +63,7 @@ async function contentsOf(t: TestContext, { squashfs }: { squashfs: string }) {
   await execa("unsquashfs", ["-quiet", "-no-progress", "-d", root, squashfs]);
   const { stdout } = await execa("find", [root, "-printf", String.raw`%P %M %n %U %G %T@ %l\n`]);
   const { fileDigests } = await sealTree(root, epochSeconds, () => undefined, t.signal);
-  const attributes = [...fileDigests.keys(), "opt"].map((name) => attributesText(join(root, name)));
+  const attributes = [...fileDigests.keys(), "opt"].map((name) => attributesOf(join(root, name)));
   return { entries: stdout.split("\n").sort(), fileDigests, attributes };
 }
 
@@ -78,12 +85,19 @@ for (const [compression, config] of [
           tree.link(`/opt/many/${"é".repeat(30)}${index}`, `${index}`);
         tree.makeDirectory("/opt/empty", 0o1777);
         tree.write("/boot/initrd.img", "left out");
+        tree.write("/usr/lib/firmware/intel-ucode/06-55-04", "left out");
         tree.write("/opt/copy", tree.read("/opt/large"));
         linkSync(at("opt/small/1"), at("etc/second-name"));
         await execa("mkfifo", [at("opt/fifo")]);
         for (const name of ["opt", "opt/copy", "opt/size-1"])
           setAttribute(at(name), "user.a", Buffer.from("same"));
         setAttribute(at("opt/copy"), "user.b", noise("attribute", 300));
+        // Only root can create the remaining kinds.
+        if (!isRoot) return;
+        await execa("mknod", [at("opt/device"), "c", "259", "300"]);
+        const capability = Buffer.from("0100000200200000000000000000000000000000", "hex");
+        setAttribute(at("opt/copy"), "security.capability", capability);
+        setAttribute(at("opt/copy"), "security.selinux", Buffer.from("system_u:object_r:bin_t:s0\0"));
       },
       async () => {
         // Only the contents show this edit.
@@ -91,6 +105,9 @@ for (const [compression, config] of [
         tree.remove("/opt/large");
         tree.setMode("/opt/small/2", 0o600);
         utimesSync(at("opt/small/3"), 5, 5);
+        utimesSync(at("opt/small/4"), new Date(-1500), new Date(-1500));
+        // Only the listed name is left out.
+        linkSync(at("boot/initrd.img"), at("opt/initrd"));
       },
     ];
     let version = await pack(t, tree);
@@ -136,4 +153,30 @@ test("a root file that is damaged, missing or compressed in another way supplies
   await assertPacksAll();
   rmSync(base.squashfs);
   await assertPacksAll();
+});
+
+test("damage to a root file after its check does not reach the next one", async (t) => {
+  const tree = system(t);
+  const base = await pack(t, tree);
+  for (const name of ["/opt/large", "/opt/small/42"]) {
+    const position = readFileSync(base.squashfs).indexOf(tree.read(name).subarray(0, 64));
+    const damage = (): Promise<void> => flipByte(base.squashfs, position);
+    await assert.rejects(pack(t, tree, base, damage), /rootfs.squashfs changed while it was read/);
+    await damage();
+  }
+});
+
+test("a file that mksquashfs cannot read is an error, and not an empty file", async (t) => {
+  const tree = system(t);
+  tree.setMode("/opt/large", 0);
+  const directory = temporaryDirectory(t);
+  // Without its capabilities, root cannot read the file either.
+  const prefix = isRoot ? "setpriv --bounding-set=-all --inh-caps=-all" : "";
+  const script = `#!/bin/sh\nPATH='${process.env.PATH}' exec ${prefix} mksquashfs "$@"\n`;
+  writeFileSync(join(directory, "mksquashfs"), script, { mode: 0o755 });
+  const job = { root: tree.root, file: join(directory, "squashfs"), first: [], epochSeconds, zstd: true };
+  await assert.rejects(
+    packSquashfs({ ...job, signal: t.signal, environment: { PATH: directory } }),
+    /Failed to read file .*opt\/large/,
+  );
 });
