@@ -5,11 +5,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { execa } from "execa";
 import { silentLog } from "../../../../server/base/lib/log.ts";
-import {
-  attributesOf,
-  attributesText,
-  setAttribute,
-} from "../../../../server/nodes/image/file-attributes.ts";
+import { attributesOf, setAttribute } from "../../../../server/nodes/image/file-attributes.ts";
 import type { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
 import { initrdFeaturesPlace } from "../../../../server/nodes/image/initrd/initrd.ts";
 import { onlyKernel } from "../../../../server/nodes/image/initrd/kernel.ts";
