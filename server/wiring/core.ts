@@ -16,6 +16,7 @@ import { labOfConfig } from "../state/config/test-head.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
 import { AppError, messageOf, orUndefined } from "../base/lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "../base/lib/log.ts";
+import { WorkMonitor } from "../base/lib/work-monitor.ts";
 import { JournalStore } from "../network-services/logs/store.ts";
 import { UnknownBmcs } from "../network-services/management/unknown-bmcs.ts";
 import { inherited } from "../state/model/inherited.ts";
@@ -58,6 +59,8 @@ export type Core = UseCaseDeps &
 
 type CoreOptions = {
   log: Log;
+  /** Only a running head reports failing work. */
+  workMonitor?: WorkMonitor;
   purpose?: "init" | "serve";
   searchPath?: string;
   active?: ActiveHead | undefined;
@@ -215,6 +218,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     ...power,
     ...bmcs,
     tasks,
+    workMonitor: options.workMonitor ?? new WorkMonitor(),
     reportWatch: new ReportWatch(),
     leaseLog,
     journals,

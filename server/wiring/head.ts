@@ -13,6 +13,7 @@ import { createSocketHttpServer } from "../netboot/http/server.ts";
 import { type ClockStep, systemClock as clock, watchClock } from "../base/lib/clock.ts";
 import { messageOf, toErrorDetail } from "../base/lib/errors.ts";
 import type { Log } from "../base/lib/log.ts";
+import type { WorkMonitor } from "../base/lib/work-monitor.ts";
 import { summarizeErrors } from "../state/model/inventory-errors.ts";
 import type { RunningHead } from "../admin/use-cases/deps.ts";
 import { neededRootFiles } from "../nodes/image/uses.ts";
@@ -63,6 +64,7 @@ const reconnectMs = 15_000;
 
 export type HeadOptions = {
   log: Log;
+  workMonitor: WorkMonitor;
   searchPath: string;
   /** How long the start waits for the interface and its addresses. */
   interfaceTimeoutMs: number;
@@ -85,12 +87,18 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
   const link = new InterfaceMonitor(config, log);
   if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
   const clockWatch = watchClock();
-  const core = await openCore(config, { log, purpose: "serve", searchPath, restart, active, pair }).catch(
-    (error: unknown) => {
-      clockWatch.stop();
-      throw error;
-    },
-  );
+  const core = await openCore(config, {
+    log,
+    workMonitor: options.workMonitor,
+    purpose: "serve",
+    searchPath,
+    restart,
+    active,
+    pair,
+  }).catch((error: unknown) => {
+    clockWatch.stop();
+    throw error;
+  });
   const { accounts, database, directory, frontend, leaseLog, tracker, useCases } = core;
   const nfs = createNfsServer({
     config,

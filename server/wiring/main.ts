@@ -6,7 +6,8 @@ import type { HeadFactory } from "./member.ts";
 import { createRole } from "./role.ts";
 import { asProxy, type Config } from "../state/config/config.ts";
 import { parseConfig, readConfigText } from "../state/config/load.ts";
-import type { FailingWork, Log } from "../base/lib/log.ts";
+import type { Log } from "../base/lib/log.ts";
+import { WorkMonitor } from "../base/lib/work-monitor.ts";
 import type { Restart } from "../state/model/member.ts";
 
 /** A request that restarts the head has this long to send its response. */
@@ -26,10 +27,8 @@ export async function serve(
     { level: process.env["PROVISION_LOG"] ?? "info", hooks: { streamWrite: escapeControlsInLines } },
     pino.destination({ fd: 1, sync: true }),
   );
-  const log: Log = Object.assign(logger, {
-    failing: new Set<FailingWork>(),
-    untried: new Set<FailingWork>(),
-  });
+  const workMonitor = new WorkMonitor();
+  const log: Log = Object.assign(logger, { reportsTo: workMonitor });
   const stopped = Promise.withResolvers<NodeJS.Signals>();
   const signals: NodeJS.Signals[] = ["SIGTERM", "SIGINT", "SIGHUP"];
   for (const signal of signals) process.on(signal, () => stopped.resolve(signal));
@@ -50,6 +49,7 @@ export async function serve(
       const apiDescriptor = apiDescriptors.pop();
       const head = await createHead(config, {
         log,
+        workMonitor,
         searchPath,
         interfaceTimeoutMs,
         apiDescriptor,

@@ -1,4 +1,5 @@
 import type { Log } from "../../base/lib/log.ts";
+import type { WorkMonitor } from "../../base/lib/work-monitor.ts";
 import type { BootUrls } from "../../netboot/boot/boot-urls.ts";
 import type { NodeInitrds } from "../../netboot/boot/node-initrds.ts";
 import type { RackCaches } from "../../netboot/caches/rack-caches.ts";
@@ -82,6 +83,7 @@ export type UseCaseDeps = Stores &
 type OtherDeps = {
   config: Config;
   log: Log;
+  workMonitor: WorkMonitor;
   /** The directories in which the head looks for programs. */
   searchPath: string;
   directory: Directory;

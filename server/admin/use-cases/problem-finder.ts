@@ -14,7 +14,7 @@ const headChecksMs = 120_000;
 
 /** Gives the notifications the list of problems, and tells them which absent problems cannot be seen at present. */
 export function problemFinder(deps: UseCaseDeps, list: Pick<ProblemList, "all" | "updates">): ProblemFinder {
-  const { directory, tracker, running } = deps;
+  const { directory, tracker, running, workMonitor } = deps;
   const unreadDisksOf = unreadDisks(tracker);
   let hidden = new Set<string>();
   return {
@@ -27,7 +27,7 @@ export function problemFinder(deps: UseCaseDeps, list: Pick<ProblemList, "all" |
     isUnknown: ({ key, kind, subject = "", cause, nodeId, check, component }) => {
       if (hidden.has(key)) return true;
       if (nodeId === undefined) {
-        if (kind === "task" && deps.log.untried?.values().some(({ failure }) => failure === subject))
+        if (kind === "task" && workMonitor.untried.values().some(({ failure }) => failure === subject))
           return true;
         if (kind && component && running()?.isUnchecked?.({ kind, subject, component })) return true;
         const { state } =

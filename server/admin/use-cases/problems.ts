@@ -69,10 +69,10 @@ export class ProblemList {
   }
 
   ofHead(): OpenProblem[] {
-    const { running, log } = this.#deps;
+    const { running, workMonitor } = this.#deps;
     const ofComponents = running()?.problems() ?? [];
     const database = ofComponents.find(({ kind }) => kind === "database");
-    const tasks = [...(log.failing ?? [])].map(({ failure, error, isWrite }) =>
+    const tasks = [...workMonitor.failing].map(({ failure, error, isWrite }) =>
       ofHead(undefined, {
         kind: "task",
         subject: failure,

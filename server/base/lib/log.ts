@@ -1,8 +1,6 @@
 import { RepeatFilter } from "../../../common/repeat-filter.ts";
 import type { Clock } from "./clock.ts";
-
-/** Repeated work whose last attempt has failed. `failure` is a fixed text. `isWrite` is true if the work only saves state. */
-export type FailingWork = { failure: string; error: string | undefined; isWrite: boolean };
+import type { WorkMonitor } from "./work-monitor.ts";
 
 /** The logger interface, a subset of pino's. Put variable data in `fields` and a fixed text in `message`. */
 export type Log = {
@@ -10,10 +8,8 @@ export type Log = {
   info: (fields: object, message: string) => void;
   warn: (fields: object, message: string) => void;
   error: (fields: object, message: string) => void;
-  /** A running head collects its failing work here. The log carries this set, so that no loop can log a failure without reporting it. */
-  failing?: Set<FailingWork> | undefined;
-  /** It also collects the periodic work that has not finished its first run. */
-  untried?: Set<FailingWork> | undefined;
+  /** `RepeatedWork` reports to this monitor, so that no loop can log a failure without reporting it. Only `serve` sets it. */
+  reportsTo?: WorkMonitor | undefined;
 };
 
 /** A logger that discards everything, for tests and one-shot commands. */
@@ -28,8 +24,7 @@ export const silentLog: Log = {
 export function withoutRepeatedErrors(log: Log, clock: Clock): Log {
   const repeats = new RepeatFilter(60_000);
   return {
-    failing: log.failing,
-    untried: log.untried,
+    reportsTo: log.reportsTo,
     debug: (fields, message) => log.debug(fields, message),
     info: (fields, message) => log.info(fields, message),
     warn: (fields, message) => log.warn(fields, message),

@@ -4,6 +4,7 @@ import { test, type TestContext } from "node:test";
 import { cronPatterns } from "../../../../server/state/config/cron.ts";
 import { scheduleCron } from "../../../../server/admin/schedules/cron.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
+import { WorkMonitor } from "../../../../server/base/lib/work-monitor.ts";
 
 // Daylight saving time skips 03:00 to 04:00 on 2027-03-28, and repeats that hour on 2027-10-31.
 process.env["TZ"] = "Europe/Helsinki";
@@ -80,7 +81,8 @@ test("a time that daylight saving repeats runs once", (t) => {
 
 test("a task that rejects is failing work until its next success", async (t) => {
   t.mock.timers.enable({ apis: ["Date", "setInterval"], now: Date.parse("2027-02-01T12:00") });
-  const log = { ...silentLog, failing: new Set() };
+  const monitor = new WorkMonitor();
+  const log = { ...silentLog, reportsTo: monitor };
   const results = [() => Promise.reject(new Error("no space")), async () => {}];
   const schedule = scheduleCron("* * * * * *", () => results.shift()(), { log, failure: "cannot run" });
   t.after(() => schedule.destroy());
@@ -88,7 +90,7 @@ test("a task that rejects is failing work until its next success", async (t) => 
     t.mock.timers.tick(1000);
     await new Promise(setImmediate);
     assert.deepEqual(
-      [...log.failing].map(({ error }) => error),
+      [...monitor.failing].map(({ error }) => error),
       errors,
     );
   }

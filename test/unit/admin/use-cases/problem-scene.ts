@@ -34,7 +34,7 @@ export async function problemScene(t, extra = "") {
   const { core } = head;
   const visitor = await head.logIn();
   const nodes = healthScene(core);
-  const log = { ...silentLog, failing: new Set(), untried: new Set() };
+  const log = { ...silentLog, reportsTo: core.workMonitor };
   core.log = log;
   // These would compile the agent, and wait for the dashboard's next snapshot.
   const updates = t.mock.method(core.liveUpdates, "stateOf", async () => undefined);

@@ -200,13 +200,13 @@ test("writes that keep failing are problems, below a full disk if there is one",
     name: "database",
     status: () => reportOf("", [{ kind: "database", subject: "", text: "the disk is full" }]),
   });
-  await until("a failure", () => log.failing.size === 1);
+  await until("a failure", () => core.workMonitor.failing.size === 1);
   assert.partialDeepStrictEqual((await core.useCases.status.get()).problems, [
     { kind: "database" },
     { kind: "task", cause: "the disk is full" },
   ]);
   isFull = false;
-  await until("a success", () => log.failing.size === 0);
+  await until("a success", () => core.workMonitor.failing.size === 0);
 });
 
 test("a degraded array stays a problem while its report cannot be saved", async (t) => {

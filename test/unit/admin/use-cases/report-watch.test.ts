@@ -111,7 +111,7 @@ test("a restarted head announces the end of a fault only after it has checked ag
   await core.useCases.backups.create("automatic");
   assert.deepEqual(await ended(), ["backup"]);
   firstRun.resolve();
-  await until("the first run has ended", () => log.untried.size === 0);
+  await until("the first run has ended", () => core.workMonitor.untried.size === 0);
   assert.deepEqual(await ended(), ["task"]);
   core.reportWatch.hasFiles({ id }, "new", "new");
   assert.deepEqual(await ended(), ["files-behind"]);
