@@ -21,7 +21,6 @@ import { rootDiskSource } from "../nodes/overlay/root-disk-source.ts";
 import { templateDirectory } from "../paths.ts";
 import { createTemplates, type Templates } from "../base/template/engine.ts";
 import type { UseCaseDeps } from "../admin/use-cases/deps.ts";
-import { NodeValuesStore } from "../state/store/node-values-store.ts";
 import type { Stores } from "../state/store/stores.ts";
 import { type BootAccessParts, type Booting, createBooting } from "../netboot/boot/create.ts";
 import type { RootForm } from "../netboot/boot/root-arguments.ts";
@@ -69,7 +68,7 @@ export function createBootFiles(deps: Deps) {
   const initrds = new NodeInitrds({
     config,
     directory,
-    store: new NodeValuesStore(deps.database, "node_initrds"),
+    nodeTables: deps.nodeTables,
     files: smallInitrds,
     log,
   });

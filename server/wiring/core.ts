@@ -25,9 +25,7 @@ import type { ClusterNode } from "../state/model/node.ts";
 import type { Phase } from "../state/model/phase.ts";
 import { RecoveryHistory } from "../nodes/recovery/history.ts";
 import { type Database, openDatabase } from "../state/store/database.ts";
-import { MachineValuesStore } from "../state/store/machine-values-store.ts";
 import { LeaseLog } from "../state/store/leases/lease-log.ts";
-import { NodeValuesStore } from "../state/store/node-values-store.ts";
 import { Identities } from "../nodes/tpm/identities.ts";
 import { type AcceptTls, headTls } from "../nodes/trust/head-tls.ts";
 import type { RunningHead, UseCaseDeps } from "../admin/use-cases/deps.ts";
@@ -43,7 +41,7 @@ import { createBmcs } from "../nodes/bmc/create.ts";
 import { type BootFiles, createBootFiles } from "./boot-files.ts";
 import { type BootAccessParts, createBootAccess } from "../netboot/boot/create.ts";
 import { createInventory } from "./inventory.ts";
-import { nodeRecordsOf } from "./returning-nodes.ts";
+import { createNodeRecords } from "./returning-nodes.ts";
 import { createWorkload } from "./workload.ts";
 
 /** The head without its network servers. Commands also open it directly when no head is running. */
@@ -107,7 +105,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const urls = bootUrls(config.address, config.ports.http);
 
   const stores = createStores(database, directory.count);
-  const { jobRules } = stores;
+  const { nodeTables, jobRules } = stores;
   const leaseLog = new LeaseLog(config.stateDirectory, log);
   const journalBytes = config.networkServices.logMebibytes * 2 ** 20;
   const journals = new JournalStore(join(config.stateDirectory, "logs"), journalBytes, directory.nodes);
@@ -124,7 +122,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const recoveryHistory: RecoveryHistory = new RecoveryHistory({
     directory,
     defaults: config.recovery,
-    store: new NodeValuesStore(database, "node_recovery"),
+    nodeTables,
     phaseOf,
     rulesOf: jobRules.of,
     hasBeenUp: (node) => tracker.stateOf(node).lastHeartbeatMs !== undefined,
@@ -143,10 +141,10 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     runningNodes: () => runningNodes.current(),
     otherObstacle: (node) => (identities.needsTpm(node) ? "the node needs its TPM to boot" : undefined),
   });
-  const { credentials, addresses, exchanges } = bootAccess;
+  const { credentials, addresses } = bootAccess;
   const identities = new Identities({
     directory,
-    store: new MachineValuesStore(database, "tpm_enrolments"),
+    nodeTables,
     secretOf: (text) => credentials.tpmSecret(text),
     isKexec: (node, bootId) => jobRules.of(node.id).rebooting?.kexec?.atMs === sequenceOf(bootId),
     refuse: refusals.record,
@@ -173,33 +171,17 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const discovery = createDiscovery({ ...base, tracker });
   const parts = { ...base, ...tracking, ...bootAccess, ...discovery, slurm, registry, runningNodes };
   const bootFiles: BootFiles = createBootFiles(parts);
-  const records = nodeRecordsOf({
-    ...parts,
-    ...bootFiles,
-    identities,
-    nodeChecks,
-    nodeNics,
-    recoveryHistory,
-  });
+  const records = createNodeRecords({ nodeTables, tracker, credentials });
   let running: RunningHead | undefined;
   const inventory = createInventory({ ...parts, ...bootFiles, pair, records, running: () => running });
   await load(database, [
     inventory,
+    nodeTables,
     credentials,
-    addresses,
-    exchanges,
-    bootFiles.initrds,
     stores.tokenStore,
-    stores.bmcAccounts,
-    identities,
     tracker,
-    tracking.storage,
     stores.diskOwners,
-    stores.wipeOrders,
-    stores.oneTimeOrders,
-    jobRules,
     recoveryHistory,
-    nodeNics,
     nodeChecks,
     healthDrains,
     stores.rolloutStore,
@@ -208,9 +190,6 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     registry,
   ]);
   inventory.onCommit(() => void frontend.sync());
-  inventory.onCommit(() => exchanges.prune());
-  inventory.onCommit(() => bootFiles.initrds.prune());
-  inventory.onCommit(() => nodeNics.prune());
 
   const core: Omit<Core, "useCases"> = {
     ...parts,
@@ -249,19 +228,9 @@ async function close(core: Omit<Core, "useCases">): Promise<void> {
   await core.power.stop();
   await core.incidents.flush();
   await core.tracker.flush();
-  const { credentials, addresses, smallInitrds, initrds, storage, nodeChecks, nodeNics, recoveryHistory } =
-    core;
-  for (const writer of [
-    credentials,
-    addresses,
-    smallInitrds,
-    initrds,
-    storage,
-    nodeChecks,
-    nodeNics,
-    recoveryHistory,
-  ])
-    await writer.stop();
+  await core.credentials.stop();
+  await core.smallInitrds.stop();
+  await core.nodeTables.close();
   await core.leaseLog.close();
   await core.database.close();
 }

@@ -21,6 +21,7 @@ type Deps = Pick<
   | "jobRules"
   | "labDriver"
   | "nodeChecks"
+  | "nodeTables"
   | "pair"
   | "searchPath"
   | "tracker"
@@ -45,7 +46,7 @@ export function createWorkload(
     hasLabDriver: labDriver !== undefined,
   });
   const registry: Registry = new Registry({
-    store: new TrustStore(database),
+    store: new TrustStore(database, deps.nodeTables, (binding) => registry.restore(binding)),
     nodes: directory.nodes,
     jobRules: (nodeId) => slurm.mexecRules(nodeId, jobRules.of(nodeId)),
     inputs: () => [directory.revision(), jobRules.revision(), slurm.setup],

@@ -122,7 +122,6 @@ for (const [release, commit] of [
 
       await rack.close();
       rack = await openBootRack(t, state, { port: Number(new URL(base).port) });
-      await rack.storage.load();
       assert.deepEqual(await rack.storage.reportOf(node.id), storage);
       if (release !== "0.5.0") assert.deepEqual(await storedDisks(), hardware.disks);
       await nextReport();

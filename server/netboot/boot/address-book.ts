@@ -1,5 +1,4 @@
 import type { ClockStep } from "../../base/lib/clock.ts";
-import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import { type Ipv4, isIpv4, type Subnet } from "../../base/lib/ipv4.ts";
 import { type Ip, type Ipv6, ipv6ToBytes, isLinkLocal, parseIpv6, prefixOf } from "../../base/lib/ipv6.ts";
 import { type Mac, macToBytes } from "../../base/lib/mac.ts";
@@ -10,13 +9,14 @@ import { networkOf } from "../../state/model/network.ts";
 import { configuredAddresses, type SeenAddresses } from "../../state/model/node-addresses.ts";
 import type { ClusterNode, DiscoveredMachine } from "../../state/model/node.ts";
 import type { Phase } from "../../state/model/phase.ts";
-import type { NodeValues } from "../../state/store/node-values-store.ts";
+import type { NodeTable } from "../../state/store/node-table.ts";
+import type { NodeTables } from "../../state/store/node-tables.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { RunningNodes } from "../../state/model/running-nodes.ts";
 
 export type AddressBookDeps = {
   directory: Directory;
-  store: NodeValues<SeenAddresses>;
+  nodeTables: NodeTables;
   networks: readonly { subnet: Subnet }[];
   /** The head's IPv6 address, if it has one. */
   ipv6: Ipv6 | undefined;
@@ -29,7 +29,6 @@ export type AddressBookDeps = {
 
 /** Maximum addresses in each list of `SeenAddresses`. Several are needed because each NIC and each boot stage can get its own. */
 const maxPerList = 4;
-const saveAfterMs = 200;
 const none: SeenAddresses = { assigned: [], active: [] };
 
 /** Boot phases in which a node may request, by DHCP, the address from which it mounts its root file system. */
@@ -42,39 +41,30 @@ const offPhases: ReadonlySet<Phase> = new Set(["new", "down", "lost"]);
  */
 export class AddressBook {
   readonly #deps: AddressBookDeps;
-  #seen = new Map<number, SeenAddresses>();
+  readonly #seen: NodeTable<SeenAddresses>;
   /** The node that was last seen with each address. */
   readonly #holders = new Map<Ip, number>();
-  readonly #writer: DelayedWriter<number>;
   #revision = 0;
 
   constructor(deps: AddressBookDeps) {
     this.#deps = deps;
-    this.#writer = new DelayedWriter({
-      delayMs: saveAfterMs,
-      write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#seen.get(id)])),
-      log: deps.log,
-      failure: "cannot save the addresses of nodes",
+    this.#seen = deps.nodeTables.declare("node_addresses", {
+      keptOnRemoval: "session",
+      delayed: { delayMs: 200, log: deps.log, failure: "cannot save the addresses of nodes" },
+      onLoad: (nodeId, seen) => this.#hold(nodeId, seen),
+      onReturn: (node, seen) => seen && this.#reclaim(node, seen),
     });
   }
 
   onClockStep({ move }: ClockStep): void {
-    for (const [id, seen] of this.#seen) {
+    for (const [id, seen] of this.#seen.all()) {
       if (seen.bootedAtMs === undefined) continue;
       this.#seen.set(id, { ...seen, bootedAtMs: move(seen.bootedAtMs) });
-      this.#writer.changed(id);
     }
   }
 
-  async load(): Promise<void> {
-    this.#seen = await this.#deps.store.all();
-    for (const [nodeId, seen] of this.#seen) {
-      for (const address of addressesIn(seen)) this.#holders.set(address, nodeId);
-    }
-  }
-
-  /** Sets the addresses of a node that has returned with its former ID. */
-  restore(node: ClusterNode, seen: SeenAddresses): void {
+  /** Gives a node that has returned the addresses that its system still uses. */
+  #reclaim(node: ClusterNode, seen: SeenAddresses): void {
     // Another node may have got one of them since the removal.
     const isFree = (address: Ip): boolean => {
       const holder =
@@ -83,6 +73,7 @@ export class AddressBook {
       return (holder ?? node).id === node.id;
     };
     this.#set(node, { ...seen, assigned: [], active: seen.active.filter(isFree) });
+    this.#revision += 1;
   }
 
   /** Returns true if `address` belongs to the node. `mac` is the MAC address in the request's path, if there is one. */
@@ -154,11 +145,6 @@ export class AddressBook {
     this.#set(node, { ...(this.#seen.get(node.id) ?? none), assigned: [], bootedAtMs: nowMs });
   }
 
-  /** Saves pending changes and stops the timer. */
-  stop(): Promise<void> {
-    return this.#writer.stop();
-  }
-
   /**
    * Returns what the head recorded about this NIC before its node was added to the inventory. The record is needed because a loader that
    * has been waiting since then still uses its address from the DHCP pool.
@@ -195,11 +181,14 @@ export class AddressBook {
     for (const address of addressesIn(before)) {
       if (this.#holders.get(address) === node.id) this.#holders.delete(address);
     }
-    for (const address of addressesIn(seen)) this.#holders.set(address, node.id);
+    this.#hold(node.id, seen);
     this.#seen.set(node.id, seen);
     const extra = ({ active }: SeenAddresses): string => active.filter((each) => each !== node.ip).join();
     if (extra(before) !== extra(seen)) this.#revision += 1;
-    this.#writer.changed(node.id);
+  }
+
+  #hold(nodeId: number, seen: SeenAddresses): void {
+    for (const address of addressesIn(seen)) this.#holders.set(address, nodeId);
   }
 
   #isServed(address: Ipv4): boolean {

@@ -11,7 +11,7 @@ import { systemClock as clock } from "../../base/lib/clock.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { ClusterNode, DiscoveredMachine } from "../../state/model/node.ts";
 import type { Database } from "../../state/store/database.ts";
-import { NodeValuesStore } from "../../state/store/node-values-store.ts";
+import type { NodeTables } from "../../state/store/node-tables.ts";
 import { SecretStore } from "../../state/store/secret-store.ts";
 import { ownAddressCheck } from "../../state/host/own-addresses.ts";
 import type { Directory } from "../../state/model/directory.ts";
@@ -23,6 +23,7 @@ import type { RunningNodes } from "../../state/model/running-nodes.ts";
 type Deps = Required<Pick<ExchangesDeps, "otherObstacle">> & {
   config: Config;
   database: Database;
+  nodeTables: NodeTables;
   directory: Directory;
   runningNodes: () => RunningNodes;
   tracker: {
@@ -37,11 +38,11 @@ type Deps = Required<Pick<ExchangesDeps, "otherObstacle">> & {
 export type BootAccessParts = ReturnType<typeof createBootAccess>;
 
 export function createBootAccess(deps: Deps) {
-  const { config, database, directory, tracker, refusals, log } = deps;
+  const { config, database, nodeTables, directory, tracker, refusals, log } = deps;
   const credentials = new Credentials(new SecretStore(database), log);
   const addresses = new AddressBook({
     directory,
-    store: new NodeValuesStore(database, "node_addresses"),
+    nodeTables,
     networks: config.networks,
     ipv6: config.ipv6?.address,
     runningNodes: deps.runningNodes,
@@ -59,7 +60,7 @@ export function createBootAccess(deps: Deps) {
   });
   const exchanges = new Exchanges({
     directory,
-    store: new NodeValuesStore(database, "node_exchanges"),
+    nodeTables,
     requireTls: config.requireTls,
     otherObstacle: deps.otherObstacle,
   });

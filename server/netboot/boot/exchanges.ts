@@ -2,10 +2,12 @@ import type { Directory } from "../../state/model/directory.ts";
 import { hasTlsInitrd, type ImageVersion } from "../../state/model/image.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
+import type { NodeTable } from "../../state/store/node-table.ts";
+import type { NodeTables } from "../../state/store/node-tables.ts";
 
 export type ExchangesDeps = {
   directory: Directory;
-  store: { all: () => Promise<Map<number, "tls">>; save: (nodeId: number, value: "tls") => Promise<void> };
+  nodeTables: NodeTables;
   requireTls: boolean;
   /** Returns a further reason against plain text, which the setting `allowPlainBoot` does not override. */
   otherObstacle?: (node: ClusterNode) => string | undefined;
@@ -17,24 +19,11 @@ export type ExchangesDeps = {
  */
 export class Exchanges {
   readonly #deps: ExchangesDeps;
-  #usedTls = new Set<number>();
+  readonly #usedTls: NodeTable<"tls">;
 
   constructor(deps: ExchangesDeps) {
     this.#deps = deps;
-  }
-
-  async load(): Promise<void> {
-    this.#usedTls = new Set((await this.#deps.store.all()).keys());
-  }
-
-  /** Forgets the nodes that were removed, because a new node may get the same ID. The database deletes their rows itself. */
-  prune(): void {
-    for (const id of this.#usedTls) if (this.#deps.directory.byId(id) === undefined) this.#usedTls.delete(id);
-  }
-
-  /** Notes that a node that has returned has used TLS. The record is on disk already. */
-  restore({ id }: ClusterNode): void {
-    this.#usedTls.add(id);
+    this.#usedTls = deps.nodeTables.declare("node_exchanges", { keptOnRemoval: "session" });
   }
 
   hasUsedTls({ id }: ClusterNode): boolean {
@@ -43,9 +32,7 @@ export class Exchanges {
 
   /** Records that the node boots with TLS. The record is on disk when the promise resolves. */
   async recordTls(node: ClusterNode): Promise<void> {
-    if (this.hasUsedTls(node)) return;
-    await this.#deps.store.save(node.id, "tls");
-    this.#usedTls.add(node.id);
+    if (!this.hasUsedTls(node)) await this.#usedTls.save([[node.id, "tls"]]);
   }
 
   /** Returns why the node may not use plain text, or undefined if it may. */

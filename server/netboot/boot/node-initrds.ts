@@ -1,19 +1,19 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Hardware } from "../../../common/contract.ts";
-import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { type ImageVersion, referenceOf } from "../../state/model/image.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { BootHardware, InitrdRecord, SmallInitrd } from "../../state/model/small-initrd.ts";
-import type { NodeValues } from "../../state/store/node-values-store.ts";
+import type { NodeTable } from "../../state/store/node-table.ts";
+import type { NodeTables } from "../../state/store/node-tables.ts";
 import { afterReport } from "./initrd-record.ts";
 import type { Log } from "../../base/lib/log.ts";
 
 export type NodeInitrdsDeps = {
   config: { smallInitrds?: boolean | undefined; kernelArguments: readonly string[] };
   directory: Directory;
-  store: NodeValues<InitrdRecord>;
+  nodeTables: NodeTables;
   files: {
     ready: (image: ImageVersion, hardware: BootHardware) => SmallInitrd | undefined;
     get: (image: ImageVersion, hardware: BootHardware) => Promise<SmallInitrd | undefined>;
@@ -40,37 +40,16 @@ const loadsModules = /^(?:rd\.driver\.(?:pre|post)|(?:rd\.)?modules[-_]load)=/;
  */
 export class NodeInitrds {
   readonly #deps: NodeInitrdsDeps;
-  readonly #writer: DelayedWriter<number>;
   readonly #choices = new Map<number, Choice>();
-  #records = new Map<number, InitrdRecord>();
+  readonly #records: NodeTable<InitrdRecord>;
 
   constructor(deps: NodeInitrdsDeps) {
     this.#deps = deps;
-    this.#writer = new DelayedWriter({
-      delayMs: 250,
-      write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#records.get(id)])),
-      log: deps.log,
-      failure: "cannot save the hardware for small initrds",
+    this.#records = deps.nodeTables.declare("node_initrds", {
+      keptOnRemoval: "session",
+      delayed: { delayMs: 250, log: deps.log, failure: "cannot save the hardware for small initrds" },
+      onRemoval: (nodeId) => this.#choices.delete(nodeId),
     });
-  }
-
-  async load(): Promise<void> {
-    this.#records = await this.#deps.store.all();
-  }
-
-  /** Sets the record of a node that has returned. It is on disk already. */
-  restore({ id }: ClusterNode, record: InitrdRecord): void {
-    this.#records.set(id, record);
-  }
-
-  stop(): Promise<void> {
-    return this.#writer.stop();
-  }
-
-  /** Forgets the nodes that have left the inventory. */
-  prune(): void {
-    for (const map of [this.#records, this.#choices])
-      for (const id of map.keys()) if (this.#deps.directory.byId(id) === undefined) map.delete(id);
   }
 
   /** Processes the hardware that a node's agent has reported. It is stored even while small initrds are off, so that it is never stale. */
@@ -167,9 +146,6 @@ export class NodeInitrds {
 
   #set({ id }: ClusterNode, record: InitrdRecord | undefined): void {
     const stored: InitrdRecord | undefined = record && JSON.parse(JSON.stringify(record));
-    if (isDeepStrictEqual(stored, this.#records.get(id))) return;
-    if (stored === undefined) this.#records.delete(id);
-    else this.#records.set(id, stored);
-    this.#writer.changed(id);
+    if (!isDeepStrictEqual(stored, this.#records.get(id))) this.#records.set(id, stored);
   }
 }

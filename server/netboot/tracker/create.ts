@@ -22,7 +22,7 @@ export function createTracking(deps: Deps) {
   const storedMilestone = bootStore.lastMilestone.bind(bootStore);
   return {
     tracker,
-    storage: new StorageWatch({ store: deps.storageStore, ...recording }),
+    storage: new StorageWatch({ nodeTables: deps.nodeTables, ...recording }),
     refusals: new RefusalLog(recording),
     incidents,
     crashes: new CrashWatch({ directory, tracker, incidents, storedMilestone, ...clocks, log: retryLog }),

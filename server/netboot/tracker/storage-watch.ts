@@ -1,17 +1,17 @@
 import { createHash } from "node:crypto";
 import type { ArrayReport, StorageRefusal, StorageReport } from "../../../common/contract.ts";
 import type { Clock } from "../../base/lib/clock.ts";
-import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { Record as RecordEvent, Subject } from "../../state/model/boot-event.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { upgradeStorage } from "../../state/model/older-agents.ts";
 import { storageChanges } from "./storage-changes.ts";
 import { isUnfinished, ownDisks, withVanishedDisks } from "./vanished-disks.ts";
-import type { StorageStore } from "../../state/store/storage-store.ts";
+import type { NodeTable } from "../../state/store/node-table.ts";
+import type { NodeTables } from "../../state/store/node-tables.ts";
 
 export type StorageWatchDeps = {
-  store: Pick<StorageStore, "saveReport" | "reportOf" | "reports">;
+  nodeTables: NodeTables;
   record: RecordEvent;
   subjectOf: (node: ClusterNode) => Subject | undefined;
   clock: Clock;
@@ -34,31 +34,18 @@ export type StorageState = {
 export class StorageWatch {
   readonly #deps: StorageWatchDeps;
   readonly #states = new Map<number, StorageState>();
-  readonly #unsaved = new Map<number, StorageReport>();
-  readonly #writer: DelayedWriter<number>;
+  readonly #reports: NodeTable<StorageReport>;
 
   constructor(deps: StorageWatchDeps) {
     this.#deps = deps;
-    this.#writer = new DelayedWriter({
-      delayMs: 1000,
-      write: async (nodeIds) => void (await Promise.all(nodeIds.map((id) => this.#save(id)))),
-      log: deps.log,
-      failure: "cannot save the storage reports of nodes",
+    this.#reports = deps.nodeTables.declare("node_storage", {
+      keptOnRemoval: "session",
+      isCached: false,
+      delayed: { delayMs: 1000, log: deps.log, failure: "cannot save the storage reports of nodes" },
+      onLoad: (nodeId, report) => this.#resume(nodeId, report),
+      onRemoval: (nodeId) => this.#states.delete(nodeId),
+      onReturn: (node, report) => report && this.#resume(node.id, report),
     });
-  }
-
-  stop(): Promise<void> {
-    return this.#writer.stop();
-  }
-
-  async load(): Promise<void> {
-    for (const [nodeId, report] of await this.#deps.store.reports())
-      this.#states.set(nodeId, summarize(report));
-  }
-
-  /** Sets the last report of a node that has returned. It is on disk already. */
-  restore({ id }: ClusterNode, report: StorageReport): void {
-    this.#states.set(id, summarize(upgradeStorage(report)));
   }
 
   /** Processes a node's storage report. */
@@ -79,15 +66,8 @@ export class StorageWatch {
     }
     // Skip the database write if only the progress percentage of a RAID array or a download has changed.
     if (before !== undefined && JSON.stringify(settled(before)) === JSON.stringify(settled(after))) return;
-    this.#unsaved.set(node.id, report);
-    this.#writer.changed(node.id);
-    void this.#writer.flush();
-  }
-
-  async #save(nodeId: number): Promise<void> {
-    const report = this.#unsaved.get(nodeId);
-    if (report !== undefined) await this.#deps.store.saveReport(nodeId, report);
-    if (this.#unsaved.get(nodeId) === report) this.#unsaved.delete(nodeId);
+    this.#reports.set(node.id, report);
+    void this.#reports.flush();
   }
 
   stateOf(nodeId: number): StorageState | undefined {
@@ -98,8 +78,15 @@ export class StorageWatch {
   async reportOf(nodeId: number): Promise<StorageReport | undefined> {
     const state = this.#states.get(nodeId);
     if (state === undefined) return undefined;
-    const report = this.#unsaved.get(nodeId) ?? (await this.#deps.store.reportOf(nodeId));
-    return report && { ...report, arrays: state.arrays, ...(state.root && { root: state.root }) };
+    const report = await this.#reports.read(nodeId);
+    return (
+      report && { ...upgradeStorage(report), arrays: state.arrays, ...(state.root && { root: state.root }) }
+    );
+  }
+
+  /** Continues from a stored report, which an older agent may have sent. */
+  #resume(nodeId: number, report: StorageReport): void {
+    this.#states.set(nodeId, summarize(upgradeStorage(report)));
   }
 }
 

@@ -4,7 +4,6 @@ import { NodeNics } from "../nics/node-nics.ts";
 import type { Config } from "../../state/config/config.ts";
 import { systemClock as clock } from "../../base/lib/clock.ts";
 import type { Log } from "../../base/lib/log.ts";
-import { NodeValuesStore } from "../../state/store/node-values-store.ts";
 import type { Tracking } from "../../netboot/tracker/create.ts";
 import type { Stores } from "../../state/store/stores.ts";
 
@@ -16,12 +15,11 @@ type Deps = Stores &
 export type Health = { nodeChecks: NodeChecks; healthDrains: HealthDrains; nodeNics: NodeNics };
 
 export function createHealth(deps: Deps): Health {
-  const { database, directory, jobRules, tracker, retryLog: log } = deps;
-  const nodeNics = new NodeNics({ ...deps, store: new NodeValuesStore(database, "node_nics") });
+  const { directory, jobRules, tracker, retryLog: log } = deps;
+  const nodeNics = new NodeNics(deps);
   const nodeChecks = new NodeChecks({
     ...deps,
     nodeNics,
-    store: new NodeValuesStore(database, "expected_hardware"),
     log,
     clock,
   });

@@ -12,7 +12,6 @@ import {
 } from "../../../common/health-checks.ts";
 import { shorten } from "../../../common/shorten.ts";
 import type { Clock, ClockStep } from "../../base/lib/clock.ts";
-import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { HardwareRecord } from "../../state/model/health.ts";
 import { type HeadExport, isRequiredMount } from "../../state/model/mounts.ts";
@@ -24,7 +23,8 @@ import { Clocks } from "./clocks.ts";
 import { failedChecks, type Failure } from "./failures.ts";
 import { gpuProblems, hardwareProblems, nextExpected, summarize, withoutRedundantLinks } from "./hardware.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
-import type { NodeValues } from "../../state/store/node-values-store.ts";
+import type { NodeTable } from "../../state/store/node-table.ts";
+import type { NodeTables } from "../../state/store/node-tables.ts";
 import type { StorageWatch } from "../../netboot/tracker/storage-watch.ts";
 import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
 import { withTestMounts } from "../../state/model/isolated-mounts.ts";
@@ -33,7 +33,7 @@ import type { Log } from "../../base/lib/log.ts";
 export type NodeChecksDeps = {
   directory: Directory;
   config: { health: { drain: boolean; allowDegradedBonds: boolean }; exports: readonly HeadExport[] };
-  store: NodeValues<HardwareRecord>;
+  nodeTables: NodeTables;
   tracker: Pick<Tracker, "reportOf" | "setFoundProblems">;
   storage: Pick<StorageWatch, "stateOf">;
   nodeNics: Pick<NodeNics, "reported" | "problemsOf">;
@@ -50,22 +50,23 @@ const bootSeconds = 600;
 /** Evaluates the health checks of each node. It runs when a node reports a change, and never polls. `HealthDrains` acts on the results. */
 export class NodeChecks {
   readonly #deps: NodeChecksDeps;
-  #records = new Map<number, HardwareRecord>();
+  readonly #records: NodeTable<HardwareRecord>;
   /** Has entries only for nodes in trouble. */
   readonly #failures = new Map<number, readonly Failure[]>();
   /** The nodes of which `retain` has discarded failures since their last evaluation. */
   readonly #incomplete = new Set<number>();
   readonly #clocks = new Clocks();
-  readonly #writer: DelayedWriter<number>;
   #gpuRevision = 0;
 
   constructor(deps: NodeChecksDeps) {
     this.#deps = deps;
-    this.#writer = new DelayedWriter({
-      delayMs: 1000,
-      write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#records.get(id)])),
-      log: deps.log,
-      failure: "cannot save the expected hardware of nodes",
+    this.#records = deps.nodeTables.declare("expected_hardware", {
+      keptOnRemoval: "machine",
+      delayed: { delayMs: 1000, log: deps.log, failure: "cannot save the expected hardware of nodes" },
+      onReturn: (node) => {
+        this.#gpuRevision += 1;
+        this.#restoreFailures(node.id);
+      },
     });
   }
 
@@ -73,20 +74,11 @@ export class NodeChecks {
     this.#moveTimes(move);
   }
 
-  /** Loads the records. The job rules must have been loaded, because a node stays drained until it has reported again. */
+  /** Takes the failures from the stored job rules, because a node stays drained until it has reported again. */
   async load(): Promise<void> {
-    const { store, directory } = this.#deps;
-    this.#records = await store.all();
-    for (const { id } of directory.nodes()) this.#restoreFailures(id);
+    for (const { id } of this.#deps.directory.nodes()) this.#restoreFailures(id);
     const nowMs = this.#deps.clock.nowMs();
     this.#moveTimes((atMs) => Math.min(atMs, nowMs));
-  }
-
-  /** Sets the record of a node that has returned. It is on disk already, and the node's job rules have been restored. */
-  restore({ id }: ClusterNode, record: HardwareRecord | undefined): void {
-    if (record !== undefined) this.#records.set(id, record);
-    this.#gpuRevision += 1;
-    this.#restoreFailures(id);
   }
 
   #restoreFailures(nodeId: number): void {
@@ -104,14 +96,6 @@ export class NodeChecks {
         id,
         failures.map((failure) => ({ ...failure, sinceMs: move(failure.sinceMs) })),
       );
-  }
-
-  flush(): Promise<void> {
-    return this.#writer.flush();
-  }
-
-  stop(): Promise<void> {
-    return this.#writer.stop();
   }
 
   /** The failed checks by node ID, without the nodes that have none. */
@@ -175,8 +159,8 @@ export class NodeChecks {
   /** Expects the hardware that the nodes reported last. Resolves when that is on disk. */
   async accept(nodes: readonly ClusterNode[]): Promise<void> {
     const accepted = new Map(nodes.map(({ id }) => [id, this.#records.get(id)?.reported]));
-    await this.#writer.flush();
-    await this.#deps.store.saveAll(
+    await this.#records.flush();
+    await this.#records.write(
       [...accepted].map(([id, reported]) => [id, reported && { expected: reported, reported }]),
     );
     for (const node of nodes) {
@@ -253,7 +237,7 @@ export class NodeChecks {
 
   /** Forgets a node that was removed from the inventory. */
   forget(nodeId: number): void {
-    for (const map of [this.#records, this.#failures, this.#incomplete]) map.delete(nodeId);
+    for (const map of [this.#failures, this.#incomplete]) map.delete(nodeId);
     this.#deps.tracker.setFoundProblems(nodeId, []);
   }
 
@@ -283,6 +267,5 @@ export class NodeChecks {
     if (isDeepStrictEqual(record, this.#records.get(id))) return;
     if (!isDeepStrictEqual(usableGpus(record.expected.gpus), this.expectedGpus(id))) this.#gpuRevision += 1;
     this.#records.set(id, record);
-    this.#writer.changed(id);
   }
 }

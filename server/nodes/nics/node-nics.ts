@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Hardware, NodeProblem } from "../../../common/contract.ts";
-import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
@@ -8,7 +7,8 @@ import type { Config } from "../../state/config/config.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
-import type { NodeValues } from "../../state/store/node-values-store.ts";
+import type { NodeTable } from "../../state/store/node-table.ts";
+import type { NodeTables } from "../../state/store/node-tables.ts";
 import { type OverlayFile, textFile } from "../overlay/files/overlay-file.ts";
 import {
   afterReport,
@@ -29,7 +29,7 @@ import {
 type Deps = {
   config: Pick<Config, "nicNumbering">;
   directory: Directory;
-  store: NodeValues<NicRecord>;
+  nodeTables: NodeTables;
   tracker: Pick<Tracker, "hardwareOf" | "reportOf">;
   retryLog: Log;
 };
@@ -37,36 +37,17 @@ type Deps = {
 /** Remembers the NIC of each interface that is selected by position, so that a dead or added NIC does not shift the others. */
 export class NodeNics {
   readonly #deps: Deps;
-  readonly #writer: DelayedWriter<number>;
-  #records = new Map<number, NicRecord>();
+  readonly #records: NodeTable<NicRecord>;
   /** Holds the interfaces that a loader has fetched. The settings may change before that boot starts. */
   readonly #fetched = new Map<number, readonly Selection[]>();
 
   constructor(deps: Deps) {
     this.#deps = deps;
-    this.#writer = new DelayedWriter({
-      delayMs: 1000,
-      write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#records.get(id)])),
-      log: deps.retryLog,
-      failure: "cannot save the NICs of nodes",
+    this.#records = deps.nodeTables.declare("node_nics", {
+      keptOnRemoval: "machine",
+      delayed: { delayMs: 1000, log: deps.retryLog, failure: "cannot save the NICs of nodes" },
+      onRemoval: (nodeId) => this.#fetched.delete(nodeId),
     });
-  }
-
-  async load(): Promise<void> {
-    this.#records = await this.#deps.store.all();
-  }
-
-  /** Sets the record of a node that has returned. It is on disk already. */
-  restore({ id }: ClusterNode, record: NicRecord | undefined): void {
-    if (record !== undefined) this.#records.set(id, record);
-  }
-
-  flush(): Promise<void> {
-    return this.#writer.flush();
-  }
-
-  stop(): Promise<void> {
-    return this.#writer.stop();
   }
 
   /** Returns the record as a file for the initrd. It is not part of the rendered overlay, because its changes need no reboot. */
@@ -124,18 +105,12 @@ export class NodeNics {
       .map((node) => ({ node, offers: this.#offersOf(node) }))
       .filter(({ offers }) => offers.length > 0);
     if (changes.length === 0) return;
-    await this.#writer.flush();
-    await this.#deps.store.saveAll(
+    await this.#records.flush();
+    await this.#records.write(
       changes.map(({ node, offers }) => [node.id, withAccepted(this.#recordOf(node), offers)]),
     );
     // A report may have arrived during the write.
     for (const { node, offers } of changes) this.#set(node, withAccepted(this.#recordOf(node), offers));
-  }
-
-  /** Forgets the nodes that were removed from the inventory. */
-  prune(): void {
-    for (const map of [this.#records, this.#fetched])
-      for (const id of map.keys()) if (this.#deps.directory.byId(id) === undefined) map.delete(id);
   }
 
   #offersOf(node: ClusterNode): Offer[] {
@@ -156,9 +131,6 @@ export class NodeNics {
   }
 
   #set({ id }: ClusterNode, record: NicRecord | undefined): void {
-    if (isDeepStrictEqual(record, this.#records.get(id))) return;
-    if (record === undefined) this.#records.delete(id);
-    else this.#records.set(id, record);
-    this.#writer.changed(id);
+    if (!isDeepStrictEqual(record, this.#records.get(id))) this.#records.set(id, record);
   }
 }

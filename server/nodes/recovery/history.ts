@@ -1,6 +1,5 @@
 import { formatRoundedDuration } from "../../../common/time.ts";
 import type { Config } from "../../state/config/config.ts";
-import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import type { RecordedEvent } from "../../state/model/boot-record.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { stepIndex } from "../../state/model/phase.ts";
@@ -16,13 +15,14 @@ import {
   withoutExpired,
 } from "./records.ts";
 import { isBootProgress, StalledBoots, type StalledBootsDeps } from "./stalled-boots.ts";
-import type { NodeValues } from "../../state/store/node-values-store.ts";
+import type { NodeTable } from "../../state/store/node-table.ts";
+import type { NodeTables } from "../../state/store/node-tables.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { BootEvent } from "../../state/model/boot-event.ts";
 
 export type RecoveryHistoryDeps = StalledBootsDeps & {
   defaults: Config["recovery"];
-  store: NodeValues<RecoveryRecord>;
+  nodeTables: NodeTables;
   /** Called when a node's crashes no longer drain it. */
   onReleased: (node: ClusterNode) => void;
   log: Log;
@@ -34,10 +34,9 @@ const saveTimeMs = 60_000;
 /** Follows the events of nodes, and stores which nodes are away unexpectedly, were switched by a command, or have crashed. */
 export class RecoveryHistory {
   readonly #deps: RecoveryHistoryDeps;
-  #records = new Map<number, RecoveryRecord>();
+  readonly #records: NodeTable<RecoveryRecord>;
   /** The IDs of the nodes that were up at their latest event. */
   readonly #up = new Set<number>();
-  readonly #writer: DelayedWriter<number>;
   readonly #stalls: StalledBoots;
   #nowMs = 0;
   #savedMs = 0;
@@ -45,19 +44,23 @@ export class RecoveryHistory {
   constructor(deps: RecoveryHistoryDeps) {
     this.#deps = deps;
     this.#stalls = new StalledBoots(deps);
-    this.#writer = new DelayedWriter({
-      delayMs: 250,
-      write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#stamped(this.#records.get(id))])),
-      log: deps.log,
-      failure: "cannot save the state of node recovery",
+    this.#records = deps.nodeTables.declare("node_recovery", {
+      keptOnRemoval: "machine",
+      // An absence and the attempts to end it belong to the system that ran.
+      keptPart: "json_remove(value, '$.absence', '$.commandedMs', '$.startedMs', '$.attempts', '$.error')",
+      delayed: { delayMs: 250, log: deps.log, failure: "cannot save the state of node recovery" },
+      toStored: (record) => this.#stamped(record),
+      onReturn: ({ id }, record = {}) => {
+        this.#up.delete(id);
+        this.#keep(id, record);
+      },
     });
   }
 
-  /** Loads the records. The tracker and the job rules must have been loaded. */
+  /** Resumes the time, and matches the stored records with the phases. The tracker must have been loaded. */
   async load(): Promise<void> {
-    const { store, directory, phaseOf } = this.#deps;
-    this.#records = await store.all();
-    for (const { savedMs = 0 } of this.#records.values()) this.#nowMs = Math.max(this.#nowMs, savedMs);
+    const { directory, phaseOf } = this.#deps;
+    for (const { savedMs = 0 } of this.#records.all().values()) this.#nowMs = Math.max(this.#nowMs, savedMs);
     this.#savedMs = this.#nowMs;
     // The phases are written separately, so a head that was killed may have stored only one of the two.
     for (const node of directory.nodes()) {
@@ -69,16 +72,6 @@ export class RecoveryHistory {
     }
   }
 
-  /** Sets the record of a node that has returned. It is on disk already. */
-  restore({ id }: ClusterNode, record: RecoveryRecord = {}): void {
-    this.#up.delete(id);
-    this.#keep(id, record);
-  }
-
-  stop(): Promise<void> {
-    return this.#writer.stop();
-  }
-
   /** The time for which a head has been running. It advances only through `pass`. */
   get nowMs(): number {
     return this.#nowMs;
@@ -86,7 +79,7 @@ export class RecoveryHistory {
 
   /** The records by node ID. Most nodes have none. */
   get records(): ReadonlyMap<number, RecoveryRecord> {
-    return this.#records;
+    return this.#records.all();
   }
 
   of({ id }: ClusterNode): RecoveryRecord {
@@ -98,14 +91,14 @@ export class RecoveryHistory {
   }
 
   set({ id }: ClusterNode, record: RecoveryRecord): void {
-    if (this.#records.has(id) || !isEmpty(record)) this.#writer.changed(id);
-    this.#keep(id, record);
+    if (!isEmpty(record)) this.#records.set(id, record);
+    else if (this.#records.has(id)) this.#records.set(id, undefined);
   }
 
   /** Resolves when the node's record is on disk. @throws if it cannot be written */
   async save(node: ClusterNode): Promise<void> {
-    await this.#writer.flush();
-    await this.#deps.store.saveAll([[node.id, this.#stamped(this.#records.get(node.id))]]);
+    await this.#records.flush();
+    await this.#records.write([[node.id, this.#records.get(node.id)]]);
   }
 
   /** Advances the time, notes the boots that have stalled, and discards what has expired. */
@@ -116,9 +109,9 @@ export class RecoveryHistory {
       const absence = { sinceMs: this.#nowMs, isStarting: true, isStalled: true } as const;
       if (this.of(node).absence === undefined) this.set(node, { ...this.of(node), absence });
     }
-    for (const [id, record] of this.#records) {
+    for (const [id, record] of this.#records.all()) {
       const node = directory.byId(id);
-      if (node === undefined) this.#records.delete(id);
+      if (node === undefined) this.#records.setInMemory(id, undefined);
       else if (record.absence?.isStalled && bootsLocally(node, directory))
         this.set(node, { ...record, absence: undefined });
       if (node === undefined || !this.#up.has(id)) continue;
@@ -126,8 +119,9 @@ export class RecoveryHistory {
       if (kept !== record) this.set(node, kept);
       if (kept.isCrashing !== record.isCrashing) onReleased(node);
     }
-    const [first] = this.#records.keys();
-    if (first !== undefined && this.#nowMs - this.#savedMs >= saveTimeMs) this.#writer.changed(first);
+    const [first] = this.#records.all();
+    if (first !== undefined && this.#nowMs - this.#savedMs >= saveTimeMs)
+      this.#records.set(first[0], first[1]);
   }
 
   /** Processes an event that the tracker has recorded. */
@@ -162,7 +156,7 @@ export class RecoveryHistory {
   /** Stores that a command is about to cut the node's power or reset it. It never rejects, because the command must work regardless. */
   commanded(node: ClusterNode): Promise<void> {
     this.#command(node);
-    return this.#writer.flush();
+    return this.#records.flush();
   }
 
   /** Returns why the node is drained for its crashes, or undefined if it is not. */
@@ -182,7 +176,7 @@ export class RecoveryHistory {
       this.set(node, withoutCrashes(this.of(node)));
       this.#deps.onReleased(node);
     }
-    await this.#writer.flush();
+    await this.#records.flush();
   }
 
   #noteStart(node: ClusterNode, event: BootEvent): void {
@@ -210,17 +204,16 @@ export class RecoveryHistory {
     if (record.absence === undefined || !hasRestarted(record, uptimeSeconds, this.#nowMs)) return record;
     const [{ sinceMs }, policy] = [record.absence, this.policyOf(node)];
     const restarted = { ...record, restartMs: sinceMs };
-    const isCommon = isCommonFailure(this.#records.values(), sinceMs, policy.maxTogether);
+    const isCommon = isCommonFailure(this.#records.all().values(), sinceMs, policy.maxTogether);
     return isCommon ? restarted : withCrash(restarted, sinceMs, policy);
   }
 
   #keep(id: number, record: RecoveryRecord): void {
-    if (isEmpty(record)) this.#records.delete(id);
-    else this.#records.set(id, record);
+    this.#records.setInMemory(id, isEmpty(record) ? undefined : record);
   }
 
-  #stamped(record: RecoveryRecord | undefined): RecoveryRecord | undefined {
-    if (record !== undefined) this.#savedMs = this.#nowMs;
-    return record && { ...record, savedMs: this.#nowMs };
+  #stamped(record: RecoveryRecord): RecoveryRecord {
+    this.#savedMs = this.#nowMs;
+    return { ...record, savedMs: this.#nowMs };
   }
 }

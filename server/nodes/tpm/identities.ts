@@ -19,11 +19,12 @@ import { allowsPcrState, expectedTpm, needsTpm, refusalOf } from "./decide.ts";
 import { decodeEvidence, type Evidence } from "./evidence.ts";
 import { makeCredential } from "./make-credential.ts";
 import { parseTicket, type TpmProof } from "./ticket.ts";
-import type { MachineValuesStore } from "../../state/store/machine-values-store.ts";
+import type { NodeTable } from "../../state/store/node-table.ts";
+import type { NodeTables } from "../../state/store/node-tables.ts";
 
 export type IdentitiesDeps = {
   directory: Pick<Directory, "lineage">;
-  store: Pick<MachineValuesStore<Enrolment>, "all" | "saveAll">;
+  nodeTables: NodeTables;
   /** Derives 64 hex digits from a text and the head's key. */
   secretOf: (text: string) => string;
   isKexec: (node: ClusterNode, bootId: string) => boolean;
@@ -50,7 +51,7 @@ const maxUnapproved = 4;
  */
 export class Identities {
   readonly #deps: IdentitiesDeps;
-  #enrolments = new Map<string, Enrolment>();
+  readonly #enrolments: NodeTable<Enrolment, string>;
   readonly #sightings = new Map<number, Sightings>();
   /** Later requests do not displace these, so a forger cannot appear to be the only machine that waits for approval. */
   readonly #unapproved = new Map<number, readonly string[]>();
@@ -58,6 +59,8 @@ export class Identities {
 
   constructor(deps: IdentitiesDeps) {
     this.#deps = deps;
+    // A rollback brings a node back with its secrets, so it must still need its TPM.
+    this.#enrolments = deps.nodeTables.declareByMachine("tpm_enrolments", { isRevocable: true });
   }
 
   onClockStep({ move }: ClockStep): void {
@@ -66,15 +69,6 @@ export class Identities {
         ...seen,
         refused: seen.refused.map((each) => ({ ...each, atMs: move(each.atMs) })),
       });
-  }
-
-  async load(): Promise<void> {
-    this.#enrolments = await this.#deps.store.all();
-  }
-
-  /** Drops the enrolment of a machine that was added again from memory. The database has deleted it already. */
-  dropEnrolment({ machineId }: ClusterNode): void {
-    this.#enrolments.delete(machineId);
   }
 
   rulesOf(node: ClusterNode): IdentityRules {
@@ -167,7 +161,7 @@ export class Identities {
   enrol(changes: readonly (readonly [ClusterNode, fingerprint: string | undefined])[]): Promise<void> {
     const enrolledAtMs = this.#deps.clock.nowMs();
     return this.#serially(async () => {
-      await this.#save(
+      await this.#enrolments.save(
         changes.map(([{ machineId }, fingerprint]) => [
           machineId,
           fingerprint === undefined ? undefined : { fingerprint, enrolledAtMs },
@@ -217,15 +211,7 @@ export class Identities {
     let after =
       before?.fingerprint === fingerprint ? before : { fingerprint, enrolledAtMs: this.#deps.clock.nowMs() };
     if (this.#deps.isKexec(node, bootId)) after = { ...after, kexec: { bootId, pcrState } };
-    if (after !== before) await this.#save([[node.machineId, after]]);
-  }
-
-  async #save(values: readonly (readonly [string, Enrolment | undefined])[]): Promise<void> {
-    await this.#deps.store.saveAll(values);
-    for (const [id, enrolment] of values) {
-      if (enrolment === undefined) this.#enrolments.delete(id);
-      else this.#enrolments.set(id, enrolment);
-    }
+    if (after !== before) await this.#enrolments.save([[node.machineId, after]]);
   }
 
   /** A node that does not need its TPM goes on to boot by its address, so nothing is recorded for it. */

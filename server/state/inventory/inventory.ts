@@ -40,6 +40,8 @@ export type NodeRecords = {
   /** Writes those that are still unsaved, so that a removal keeps them. */
   flush: () => Promise<void>;
   lastBootOf: (node: ClusterNode) => LastBoot;
+  /** Drops the records of removed nodes from memory. */
+  prune: (removedIds: readonly number[]) => void;
   /** Puts the records of a returning node into effect. They are on disk already. */
   restore: (node: ClusterNode, records: KeptRecords) => void;
 };
@@ -383,6 +385,7 @@ export class Inventory {
     for (const name of removedGroups) directory.applyGroups([], name);
     directory.applyServices(savedServices, removedServices);
     directory.applySiteFiles(updatedSiteFiles(directory.siteFiles(), siteFiles));
+    records?.prune(removedIds);
     // This must not wait for anything, because a report that came first would replace the records.
     for (const { node, records: kept } of returns)
       records?.restore(directory.byName(node.name) as ClusterNode, kept);

@@ -1,6 +1,7 @@
 import pLimit from "p-limit";
 import type { ClusterNode } from "../model/node.ts";
-import type { MachineValuesStore } from "./machine-values-store.ts";
+import type { NodeTable } from "./node-table.ts";
+import type { NodeTables } from "./node-tables.ts";
 
 /** The head's account on one BMC. `applied` and `verified` each identify a configuration together with the machine that it is for. */
 export type BmcAccount = {
@@ -17,16 +18,12 @@ export type BmcAccount = {
 
 /** Holds the accounts that the head has created on BMCs. */
 export class BmcAccounts {
-  readonly #store: MachineValuesStore<BmcAccount>;
+  readonly #accounts: NodeTable<BmcAccount, string>;
   readonly #oneAtATime = pLimit(1);
-  #accounts = new Map<string, BmcAccount>();
 
-  constructor(store: MachineValuesStore<BmcAccount>) {
-    this.#store = store;
-  }
-
-  async load(): Promise<void> {
-    this.#accounts = await this.#store.all();
+  constructor(nodeTables: NodeTables) {
+    // The head must still be able to power on a machine that returns.
+    this.#accounts = nodeTables.declareByMachine("bmc_accounts", { isRevocable: false });
   }
 
   of({ machineId }: ClusterNode): BmcAccount {
@@ -35,10 +32,8 @@ export class BmcAccounts {
 
   /** Changes some fields of these nodes' accounts. The change takes effect only when it is on disk. */
   update(nodes: readonly ClusterNode[], fields: BmcAccount): Promise<void> {
-    return this.#oneAtATime(async () => {
-      const values = nodes.map((node) => [node.machineId, { ...this.of(node), ...fields }] as const);
-      await this.#store.saveAll(values);
-      for (const [machineId, account] of values) this.#accounts.set(machineId, account);
-    });
+    return this.#oneAtATime(() =>
+      this.#accounts.save(nodes.map((node) => [node.machineId, { ...this.of(node), ...fields }])),
+    );
   }
 }

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import pLimit from "p-limit";
 import { type JobRules, without } from "../model/job-rules.ts";
-import type { NodeValues } from "./node-values-store.ts";
+import type { NodeTable } from "./node-table.ts";
+import type { NodeTables } from "./node-tables.ts";
 
 const none: JobRules = {};
 /** Returns the part of the rules that the member list shows. */
@@ -12,25 +13,19 @@ const listed = (rules: JobRules): object => ({
 
 /** The rules for remote jobs on every node. The in-memory copy is updated only after the database write. */
 export class JobRulesTable {
-  readonly #store: NodeValues<JobRules>;
-  #rules = new Map<number, JobRules>();
+  readonly #rules: NodeTable<JobRules>;
   /** Why the last reboot of a node did not use kexec. The timeline has the lasting record. */
   readonly #fallbacks = new Map<number, string | undefined>();
   #revision = 0;
   readonly #serially = pLimit(1);
 
-  constructor(store: NodeValues<JobRules>) {
-    this.#store = store;
-  }
-
-  async load(): Promise<void> {
-    this.#rules = await this.#store.all();
-  }
-
-  /** Sets the rules of a node that has returned. They are on disk already. */
-  restore(nodeId: number, rules: JobRules = none): void {
-    this.#rules.set(nodeId, rules);
-    this.#revision += 1;
+  constructor(nodeTables: NodeTables) {
+    this.#rules = nodeTables.declare("job_rules", {
+      keptOnRemoval: "machine",
+      // A pending reboot belongs to the system that ran.
+      keptPart: "nullif(json_remove(value, '$.rebooting'), '{}')",
+      onReturn: () => void (this.#revision += 1),
+    });
   }
 
   of = (nodeId: number): JobRules => this.#rules.get(nodeId) ?? none;
@@ -68,12 +63,13 @@ export class JobRulesTable {
         return after === before ? [] : [[id, after] as const];
       });
       if (!dryRun && changed.length > 0) {
-        await this.#store.saveAll(
+        const changesList = changed.some(
+          ([id, rules]) => !isDeepStrictEqual(listed(rules), listed(this.of(id))),
+        );
+        await this.#rules.save(
           changed.map(([id, rules]) => [id, Object.keys(rules).length === 0 ? undefined : rules]),
         );
-        if (changed.some(([id, rules]) => !isDeepStrictEqual(listed(rules), listed(this.of(id)))))
-          this.#revision += 1;
-        for (const [id, rules] of changed) this.#rules.set(id, rules);
+        if (changesList) this.#revision += 1;
       }
       return new Set(changed.map(([id]) => id));
     });

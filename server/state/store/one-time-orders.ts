@@ -1,6 +1,7 @@
 import pLimit from "p-limit";
 import type { OneTimeOrder } from "../model/one-time-boot.ts";
-import type { NodeValues } from "./node-values-store.ts";
+import type { NodeTable } from "./node-table.ts";
+import type { NodeTables } from "./node-tables.ts";
 
 /**
  * The orders for one-time boots, at most one for each node. Like a disk wipe, an order is no part of the inventory, and each step is on
@@ -10,30 +11,20 @@ import type { NodeValues } from "./node-values-store.ts";
  *        └──the machine cannot start it──▶ failed
  */
 export class OneTimeOrders {
-  readonly #store: NodeValues<OneTimeOrder>;
-  #orders = new Map<number, OneTimeOrder>();
+  readonly #orders: NodeTable<OneTimeOrder>;
   readonly #serially = pLimit(1);
 
-  constructor(store: NodeValues<OneTimeOrder>) {
-    this.#store = store;
-  }
-
-  async load(): Promise<void> {
-    this.#orders = await this.#store.all();
-  }
-
-  /** Drops the order of a removed node from memory. The database has deleted it with the node. */
-  forget(nodeId: number): void {
-    this.#orders.delete(nodeId);
+  constructor(nodeTables: NodeTables) {
+    this.#orders = nodeTables.declare("one_time_boots", { keptOnRemoval: "nothing" });
   }
 
   of(nodeId: number): OneTimeOrder | undefined {
     return this.#orders.get(nodeId);
   }
 
-  /** Returns the orders by node ID. It includes those of nodes that were removed since the head started. */
+  /** Returns the orders by node ID. */
   all(): ReadonlyMap<number, OneTimeOrder> {
-    return this.#orders;
+    return this.#orders.all();
   }
 
   /** Stores the orders of several nodes atomically. Undefined removes a node's order. Returns the previous orders. */
@@ -42,11 +33,7 @@ export class OneTimeOrders {
   ): Promise<(OneTimeOrder | undefined)[]> {
     return this.#serially(async () => {
       const previous = orders.map(([nodeId]) => this.of(nodeId));
-      await this.#store.saveAll(orders);
-      for (const [nodeId, order] of orders) {
-        if (order === undefined) this.#orders.delete(nodeId);
-        else this.#orders.set(nodeId, order);
-      }
+      await this.#orders.save(orders);
       return previous;
     });
   }
@@ -55,9 +42,7 @@ export class OneTimeOrders {
   advance(nodeId: number, order: OneTimeOrder, fields: Partial<OneTimeOrder>): Promise<boolean> {
     return this.#serially(async () => {
       if (this.of(nodeId) !== order) return false;
-      const next = { ...order, ...fields };
-      await this.#store.saveAll([[nodeId, next]]);
-      this.#orders.set(nodeId, next);
+      await this.#orders.save([[nodeId, { ...order, ...fields }]]);
       return true;
     });
   }

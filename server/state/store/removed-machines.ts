@@ -7,6 +7,7 @@ import type { ClusterNode, SshHostKey } from "../model/node.ts";
 import { isOff } from "../model/phase.ts";
 import type { Database } from "./database.ts";
 import type { NewNode } from "./node-store.ts";
+import type { KeptOnRemoval, NodeTables } from "./node-tables.ts";
 import { onConflict, type Write } from "./statements.ts";
 
 /** This record describes a machine at the time of its node's removal. `change` is the number of the removal in the history. */
@@ -21,25 +22,31 @@ export type RemovedMachine = Identifiers & {
   isKeyRetired?: boolean;
 };
 
-/**
- * The tables whose rows are kept, by the prefix of their key in `settings`. The first group describes the machine and stays for good. The
- * others let a system that still runs continue after a rollback, and end with the removal's entry in the history. The secrets are apart,
- * because a bug report may show the rest. Pending wipes and one-time boots are never kept.
- */
+/** The prefixes of the keys in `settings` under which the records of removed nodes are kept. */
 const groups = {
-  "removed-machine": ["job_rules", "expected_hardware", "node_nics", "node_recovery"],
-  "removed-reports": ["node_hardware", "node_storage", "node_initrds", "node_addresses", "node_exchanges"],
-  "removed-secrets": ["member_keys"],
-} as const;
+  "removed-machine": "machine",
+  "removed-reports": "session",
+  "removed-secrets": "secret",
+} as const satisfies Record<string, KeptOnRemoval>;
 
 type Group = keyof typeof groups;
-type Table = (typeof groups)[Group][number];
+
+/** A table whose JSON column is kept. `keptPart` is an SQL expression. */
+type KeptTable = {
+  name: string;
+  column: string;
+  keptOnRemoval: KeptOnRemoval;
+  keptPart?: string | undefined;
+};
+
+/** The tracker writes this table together with the timeline, so it is not a declared one. */
+const hardwareTable: KeptTable = { name: "node_hardware", column: "hardware", keptOnRemoval: "session" };
 
 /** A node's phase, its latest boot, and the image version that it runs. */
 export type LastBoot = { state?: NodeState; boot?: Boot | undefined; image?: string | undefined };
 
-/** The records of a removed node. `session` has what the head needs to accept its running system again. */
-export type KeptRecords = Partial<Record<Table, unknown>> & {
+/** The records of a removed node, by table name. `session` has what the head needs to accept its running system again. */
+export type KeptRecords = Record<string, unknown> & {
   session?: { nodeId: number; lastBoot: LastBoot };
   secret?: Omit<NodeSecret, "nodeId">;
   /** True if the request did not have the former host key. The node then needs new credentials, and enrolls its TPM again. */
@@ -52,34 +59,26 @@ export type Return = { node: NewNode; records: KeptRecords };
 /** A node that is being removed. */
 export type Removal = { node: ClusterNode; wasUp: boolean; lastBoot: LastBoot | undefined };
 
-const columnOf = (table: Table): string => (table === "node_hardware" ? "hardware" : "value");
-
-/** The part of a row that describes the machine. A pending reboot and an absence belong to the system that ran. */
-const keptValues: Partial<Record<Table, string>> = {
-  job_rules: "nullif(json_remove(value, '$.rebooting'), '{}')",
-  node_recovery: "json_remove(value, '$.absence', '$.commandedMs', '$.startedMs', '$.attempts', '$.error')",
-};
-
 const secret = `json((select json_object('bootNonce', boot_nonce, 'spentOn', spent_on, 'credentialDigest', credential_digest)
   from node_secrets where node_id = nodes.id))`;
 
 /** Copies a node's rows into one JSON object, and merges the first parameter with it. `json_patch` drops the nulls of absent rows. */
-function keepSql(group: Group): string {
-  const values = groups[group].map((table) => {
-    const column = columnOf(table);
-    return `'${table}', json((select ${keptValues[table] ?? column} from ${table} where node_id = nodes.id and json_valid(${column})))`;
-  });
+function keepSql(group: Group, tables: readonly KeptTable[]): string {
+  const values = tables
+    .filter(({ keptOnRemoval }) => keptOnRemoval === groups[group])
+    .map(
+      ({ name, column, keptPart = column }) =>
+        `'${name}', json((select ${keptPart} from ${name} where node_id = nodes.id and json_valid(${column})))`,
+    );
   if (group === "removed-secrets") values.push(`'secret', ${secret}`);
   return `insert into settings (key, value) select '${group}/' || machine_id, json_patch(?, json_object(${values.join(", ")}))
     from nodes where id = ? ${onConflict("key", ["value"])}`;
 }
 
-const tables = Object.values(groups).flat();
-const restoreSql = (table: Table): string =>
-  `insert into ${table} (node_id, ${columnOf(table)}) select id, ? from nodes where name = ?`;
+const restoreSql = ({ name, column }: KeptTable): string =>
+  `insert into ${name} (node_id, ${column}) select id, ? from nodes where name = ?`;
 const restoreSecret =
   "insert into node_secrets (node_id, boot_nonce, spent_on, credential_digest) select id, ?, ?, ? from nodes where name = ?";
-const forgetTpm = "delete from tpm_enrolments where machine_id = ?";
 const forget = "delete from settings where key = ?";
 export const replaceRemovedKey =
   "update removed_nodes set ssh_private_key = ?, ssh_public_key = ? where machine_id = ?";
@@ -104,12 +103,14 @@ export function continuesSession(node: NewNode, machine: RemovedMachine | undefi
 /** Keeps the records of removed nodes by machine ID, and gives them back when a machine returns. */
 export class RemovedMachines {
   readonly #database: Database;
+  readonly #nodeTables: NodeTables;
   #machines = new Map<string, RemovedMachine>();
   /** The ID of the machine that had each identifier last. */
   #byIdentifier = new Map<string, string>();
 
-  constructor(database: Database) {
+  constructor(database: Database, nodeTables: NodeTables) {
     this.#database = database;
+    this.#nodeTables = nodeTables;
   }
 
   async load(): Promise<void> {
@@ -182,7 +183,7 @@ export class RemovedMachines {
   /** Returns the writes that keep the records of these nodes. They must run before the nodes are deleted. */
   async writesOfRemovals(removals: readonly Removal[], change: number): Promise<Write[]> {
     const write = async (group: Group, fields: (removal: Removal) => object): Promise<Write> => ({
-      sql: keepSql(group),
+      sql: keepSql(group, this.#keptTables()),
       rows: await mapInSlices(removals, (each) => [JSON.stringify(fields(each)), each.node.id]),
     });
     return [
@@ -232,10 +233,10 @@ export class RemovedMachines {
   /** Returns the writes that give these nodes their records. They must run after the nodes are inserted. */
   async writesOfReturns(returns: readonly Return[]): Promise<Write[]> {
     const writes: Write[] = [];
-    for (const table of tables) {
-      const having = returns.filter(({ records }) => records[table] !== undefined);
+    for (const table of this.#keptTables()) {
+      const having = returns.filter(({ records }) => records[table.name] !== undefined);
       const rows = await mapInSlices(having, ({ node, records }) => [
-        JSON.stringify(records[table]),
+        JSON.stringify(records[table.name]),
         node.name,
       ]);
       writes.push({ sql: restoreSql(table), rows });
@@ -249,12 +250,22 @@ export class RemovedMachines {
       Object.keys(groups).map((group) => [`${group}/${node.machineId}`]),
     );
     const revoked = returns.flatMap(({ node, records }) => (records.isRevoked ? [[node.machineId]] : []));
-    return [
-      ...writes,
-      { sql: restoreSecret, rows: secrets },
-      { sql: forgetTpm, rows: revoked },
-      { sql: forget, rows: keys },
-    ];
+    for (const { table, options } of this.#nodeTables.declared.byMachine)
+      if (options.isRevocable)
+        writes.push({ sql: `delete from ${table.name} where machine_id = ?`, rows: revoked });
+    return [...writes, { sql: restoreSecret, rows: secrets }, { sql: forget, rows: keys }];
+  }
+
+  #keptTables(): KeptTable[] {
+    const declared = this.#nodeTables.declared.byNode.map(
+      ({ table, options: { keptOnRemoval, keptPart } }) => ({
+        name: table.name,
+        column: "value",
+        keptOnRemoval,
+        keptPart,
+      }),
+    );
+    return [hardwareTable, ...declared.filter(({ keptOnRemoval }) => keptOnRemoval !== "nothing")];
   }
 
   async #read(group: Group, { machineId }: NewNode): Promise<KeptRecords> {

@@ -4,14 +4,12 @@ import type { Database } from "./database.ts";
 import { DiskOwners } from "./disk-owners.ts";
 import { HistoryStore } from "./history-store.ts";
 import { JobRulesTable } from "./job-rules-table.ts";
-import { MachineValuesStore } from "./machine-values-store.ts";
 import { NodeStore } from "./node-store.ts";
-import { NodeValuesStore } from "./node-values-store.ts";
+import { NodeTables } from "./node-tables.ts";
 import { OneTimeOrders } from "./one-time-orders.ts";
 import { RemovedMachines } from "./removed-machines.ts";
 import { RolloutStore } from "./rollout-store.ts";
 import { RotationStore } from "./rotation-store.ts";
-import { StorageStore } from "./storage-store.ts";
 import { TokenStore } from "./token-store.ts";
 import { WipeOrders } from "./wipe-orders.ts";
 
@@ -19,20 +17,20 @@ import { WipeOrders } from "./wipe-orders.ts";
 export type Stores = ReturnType<typeof createStores>;
 
 export function createStores(database: Database, nodeCount: () => number) {
-  const storageStore = new StorageStore(database);
+  const nodeTables = new NodeTables(database);
   return {
     database,
+    nodeTables,
     nodeStore: new NodeStore(database),
-    removedMachines: new RemovedMachines(database),
+    removedMachines: new RemovedMachines(database, nodeTables),
     history: new HistoryStore(database),
     tokenStore: new TokenStore(database),
     bootStore: new BootStore(database, { bootsKept: () => bootsKept(nodeCount()) }),
-    storageStore,
     diskOwners: new DiskOwners(database),
-    wipeOrders: new WipeOrders(storageStore),
-    oneTimeOrders: new OneTimeOrders(new NodeValuesStore(database, "one_time_boots")),
-    jobRules: new JobRulesTable(new NodeValuesStore(database, "job_rules")),
-    bmcAccounts: new BmcAccounts(new MachineValuesStore(database, "bmc_accounts")),
+    wipeOrders: new WipeOrders(nodeTables),
+    oneTimeOrders: new OneTimeOrders(nodeTables),
+    jobRules: new JobRulesTable(nodeTables),
+    bmcAccounts: new BmcAccounts(nodeTables),
     rolloutStore: new RolloutStore(database),
     rotationStore: new RotationStore(database),
   };

@@ -1,6 +1,6 @@
 import type { Generated } from "kysely";
 
-/** The database's tables. Times are milliseconds since 1970; JSON columns hold text. */
+/** The database's tables, without those that features declare in `NodeTables`. Times are milliseconds since 1970; JSON columns hold text. */
 export type Tables = {
   nodes: {
     id: Generated<number>;
@@ -84,31 +84,9 @@ export type Tables = {
     /** SHA-256 of the current credential. */
     credential_digest: string | null;
   };
-  /** JSON: StorageReport */
-  node_storage: { node_id: number; value: string };
-  /** JSON: WipeState */
-  wipe_orders: { node_id: number; value: string };
-  /** JSON: OneTimeOrder */
-  one_time_boots: { node_id: number; value: string };
-  /** JSON: MemberBinding */
+  /** A restore reads these three declared tables directly, because it keeps their secrets. */
   member_keys: { node_id: number; value: string };
-  /** JSON: HardwareRecord */
-  expected_hardware: { node_id: number; value: string };
-  /** JSON: RecoveryRecord */
-  node_recovery: { node_id: number; value: string };
-  /** JSON: InitrdRecord */
-  node_initrds: { node_id: number; value: string };
-  /** JSON: NicRecord */
-  node_nics: { node_id: number; value: string };
-  /** JSON: JobRules */
-  job_rules: { node_id: number; value: string };
-  /** JSON: SeenAddresses */
   node_addresses: { node_id: number; value: string };
-  /** JSON: "tls" */
-  node_exchanges: { node_id: number; value: string };
-  /** JSON: Enrolment */
-  tpm_enrolments: { id: number; machine_id: string; value: string };
-  /** JSON: BmcAccount */
   bmc_accounts: { id: number; machine_id: string; value: string };
   incidents: {
     id: number;

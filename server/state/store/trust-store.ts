@@ -1,6 +1,7 @@
 import { type Authority, type KeptKeys, type MemberBinding, standbyNodeId } from "../model/trust.ts";
 import type { Database } from "./database.ts";
-import { NodeValuesStore } from "./node-values-store.ts";
+import type { NodeTable } from "./node-table.ts";
+import type { NodeTables } from "./node-tables.ts";
 import { insertInto, onConflict } from "./statements.ts";
 
 const keepSetting = `${insertInto("settings", ["key", "value"])} on conflict (key) do nothing`;
@@ -13,11 +14,15 @@ const standbySetting = "cluster-standby";
 /** Stores the cluster's CA, the gossip keys and each member's certified key. Writes are on disk when their promise resolves. */
 export class TrustStore {
   readonly #database: Database;
-  readonly #bindings: NodeValuesStore<MemberBinding>;
+  readonly #bindings: NodeTable<MemberBinding>;
 
-  constructor(database: Database) {
+  /** `onReturn` receives the binding of a node that has returned with its former ID. */
+  constructor(database: Database, nodeTables: NodeTables, onReturn?: (binding: MemberBinding) => void) {
     this.#database = database;
-    this.#bindings = new NodeValuesStore(database, "member_keys");
+    this.#bindings = nodeTables.declare("member_keys", {
+      keptOnRemoval: "secret",
+      onReturn: (_node, binding) => binding && onReturn?.(binding),
+    });
   }
 
   /** Returns the certificate authority. If there is none yet, creates it with `make` and stores it. */
@@ -45,14 +50,14 @@ export class TrustStore {
     const heads = await Promise.all(
       [headSetting, standbySetting].map((key) => this.#setting<MemberBinding>(key)),
     );
-    return [...heads.filter((head) => head !== undefined), ...(await this.#bindings.all()).values()];
+    return [...heads.filter((head) => head !== undefined), ...this.#bindings.all().values()];
   }
 
   /** Saves a member's certified public key, unless its node no longer exists. Node ID 0 is the head. */
   async saveBinding(binding: MemberBinding): Promise<void> {
     if (binding.nodeId === 0) await this.#save(headSetting, binding);
     else if (binding.nodeId === standbyNodeId) await this.#save(standbySetting, binding);
-    else await this.#bindings.save(binding.nodeId, binding);
+    else await this.#bindings.save([[binding.nodeId, binding]]);
   }
 
   /** Returns the highest boot that has been certified, also for a node that has been removed since. */

@@ -2,12 +2,8 @@ import { createHash } from "node:crypto";
 import pLimit from "p-limit";
 import type { DiskIdentity, WipeOrder } from "../../../common/contract.ts";
 import type { WipeState } from "../model/wipe-orders.ts";
-
-export type WipeStore = {
-  saveOrder: (nodeId: number, order: WipeState) => Promise<void>;
-  removeOrder: (nodeId: number) => Promise<void>;
-  orders: () => Promise<Map<number, WipeState>>;
-};
+import type { NodeTable } from "./node-table.ts";
+import type { NodeTables } from "./node-tables.ts";
 
 /**
  * Pending disk wipes: at most one per node, valid for one boot. Each step is stored on disk before it takes effect:
@@ -17,21 +13,11 @@ export type WipeStore = {
  * If that boot does not perform the wipe, the request expires. It never applies to a later boot.
  */
 export class WipeOrders {
-  readonly #store: WipeStore;
-  #orders = new Map<number, WipeState>();
+  readonly #orders: NodeTable<WipeState>;
   readonly #serially = pLimit(1);
 
-  constructor(store: WipeStore) {
-    this.#store = store;
-  }
-
-  async load(): Promise<void> {
-    this.#orders = await this.#store.orders();
-  }
-
-  /** Drops the order of a removed node from memory. The database has deleted it with the node. */
-  forget(nodeId: number): void {
-    this.#orders.delete(nodeId);
+  constructor(nodeTables: NodeTables) {
+    this.#orders = nodeTables.declare("wipe_orders", { keptOnRemoval: "nothing" });
   }
 
   /** Returns the wipe request that the node's next boot will receive. */
@@ -52,8 +38,8 @@ export class WipeOrders {
   cancel(nodeId: number): Promise<boolean> {
     return this.#serially(async () => {
       if (!this.#orders.has(nodeId)) return false;
-      await this.#store.removeOrder(nodeId);
-      return this.#orders.delete(nodeId);
+      await this.#set(nodeId, undefined);
+      return true;
     });
   }
 
@@ -92,8 +78,7 @@ export class WipeOrders {
     });
   }
 
-  async #set(nodeId: number, order: WipeState): Promise<void> {
-    await this.#store.saveOrder(nodeId, order);
-    this.#orders.set(nodeId, order);
+  #set(nodeId: number, order: WipeState | undefined): Promise<void> {
+    return this.#orders.save([[nodeId, order]]);
   }
 }

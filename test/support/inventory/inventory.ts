@@ -28,6 +28,7 @@ import { Inventory, type InventoryDeps } from "../../../server/state/inventory/i
 import { type Database, openDatabase } from "../../../server/state/store/database.ts";
 import { LiveDirectory } from "../../../server/state/inventory/live-directory.ts";
 import type { Site } from "../../../server/state/inventory/change.ts";
+import { NodeTables } from "../../../server/state/store/node-tables.ts";
 import { RemovedMachines } from "../../../server/state/store/removed-machines.ts";
 import { NodeStore } from "../../../server/state/store/node-store.ts";
 import type { DiscoveredMachine, SshHostKey } from "../../../server/state/model/node.ts";
@@ -88,12 +89,15 @@ export async function openInventory(
   useCases: InventoryUseCases;
   directory: LiveDirectory;
   database: Database;
+  /** No table is declared yet. */
+  nodeTables: NodeTables;
 }> {
   const database = await openDatabase(stateDirectory);
   const directory = new LiveDirectory();
   let made = 0;
   const history = new HistoryStore(database, options.historyLimits);
-  const removedMachines = new RemovedMachines(database);
+  const nodeTables = new NodeTables(database);
+  const removedMachines = new RemovedMachines(database, nodeTables);
   const inventory = new Inventory({
     store: new NodeStore(database),
     removedMachines,
@@ -136,7 +140,7 @@ export async function openInventory(
     }),
   };
   const commands = { ...inventoryCommands(useCases), describe: () => inventory.describe() };
-  return { inventory: commands, useCases, directory, database };
+  return { inventory: commands, useCases, directory, database, nodeTables };
 }
 
 export function discoveredMachine(mac: string, firstSeenMs: number): DiscoveredMachine {

@@ -33,10 +33,8 @@ import {
 } from "../../../server/netboot/http/server.ts";
 import { BootStore } from "../../../server/state/store/boot-store.ts";
 import { IncidentStore } from "../../../server/state/store/incident-store.ts";
-import { StorageStore } from "../../../server/state/store/storage-store.ts";
 import { TrustStore } from "../../../server/state/store/trust-store.ts";
 import { JobRulesTable } from "../../../server/state/store/job-rules-table.ts";
-import { NodeValuesStore } from "../../../server/state/store/node-values-store.ts";
 import { OneTimeOrders } from "../../../server/state/store/one-time-orders.ts";
 import { WipeOrders } from "../../../server/state/store/wipe-orders.ts";
 import { SecretStore } from "../../../server/state/store/secret-store.ts";
@@ -88,7 +86,7 @@ export async function openBootRack(
     power?: ConstructorParameters<typeof FastRebootUseCases>[1];
   } = {},
 ) {
-  const { inventory, directory, database } = await openInventory(state, {
+  const { inventory, directory, database, nodeTables } = await openInventory(state, {
     images: ["debian-13", "debian-13:canary"],
   });
   if (directory.byName("n1") === undefined) {
@@ -150,14 +148,13 @@ export async function openBootRack(
   });
   const addresses = new AddressBook({
     directory,
-    store: new NodeValuesStore(database, "node_addresses"),
+    nodeTables,
     networks: ["10.0.1.0", "127.0.0.0"].map((base) => ({ subnet: { base: base as Ipv4, bits: 24 } })),
     ipv6: "fd77::1" as Ipv6,
     phaseOf: (node) => tracker.stateOf(node).phase,
     discovered: (mac) => tracker.machineAt(mac),
     log: silentLog,
   });
-  await addresses.load();
   const access = new BootAccess({
     addresses,
     // Tests connect from 127.0.0.1 in the name of any node.
@@ -171,10 +168,9 @@ export async function openBootRack(
   await credentials.load();
   const exchanges = new Exchanges({
     directory,
-    store: new NodeValuesStore(database, "node_exchanges"),
+    nodeTables,
     requireTls: false,
   });
-  await exchanges.load();
   const server = createBoundedServer(() => undefined, { ...defaultConnectionLimits, ...options.connections });
   server.listen(options.port ?? 0, "127.0.0.1");
   await once(server, "listening");
@@ -189,11 +185,10 @@ export async function openBootRack(
   const initrds = new NodeInitrds({
     config: { smallInitrds: options.smallInitrds ?? true, kernelArguments: [] },
     directory,
-    store: new NodeValuesStore(database, "node_initrds"),
+    nodeTables,
     files: smallInitrds,
     log: silentLog,
   });
-  await initrds.load();
   const caches: RackCaches = new RackCaches({
     smallInitrdOf: (node, booted) => initrds.upcoming(node, booted),
     networks: [network],
@@ -204,7 +199,7 @@ export async function openBootRack(
     timing: { ...defaultCacheTiming, ...options.cacheTiming },
   });
   const { bootPlans, bootQueue, bootScripts } = createBooting({
-    oneTimeOrders: new OneTimeOrders(new NodeValuesStore(database, "one_time_boots")),
+    oneTimeOrders: new OneTimeOrders(nodeTables),
     caches,
     initrds,
     directory,
@@ -228,19 +223,17 @@ export async function openBootRack(
     rebootsByDefault: false,
     rootArgument: ({ root }) => `nfs4:10.0.1.1:${root}:ro,vers=4.1`,
   });
-  const storageStore = new StorageStore(database);
-  const wipeOrders = new WipeOrders(storageStore);
+  const wipeOrders = new WipeOrders(nodeTables);
   const storage = new StorageWatch({
-    store: storageStore,
+    nodeTables,
     record: tracker.record,
     subjectOf: (node) => tracker.subjectOf(node),
     clock,
     log: silentLog,
   });
-  const jobRules = new JobRulesTable(new NodeValuesStore(database, "job_rules"));
-  await jobRules.load();
+  const jobRules = new JobRulesTable(nodeTables);
   const registry = new Registry({
-    store: new TrustStore(database),
+    store: new TrustStore(database, nodeTables),
     nodes: directory.nodes,
     jobRules: jobRules.of,
     inputs: () => [directory.revision(), jobRules.revision()],
@@ -249,6 +242,7 @@ export async function openBootRack(
     users: { uidMin: 1000, uidMax: 60_000 },
     rootJobs: false,
   });
+  await nodeTables.load();
   await registry.load();
   const fastReboots = new FastRebootUseCases(
     { directory, tracker, jobRules, wipeOrders, bootScripts, access, addresses },
@@ -346,9 +340,8 @@ export async function openBootRack(
     await incidents.flush();
     await tracker.stop();
     await credentials.stop();
-    await addresses.stop();
     await smallInitrds.stop();
-    await initrds.stop();
+    await nodeTables.close();
     await database.close();
   };
   /** As kill -9: what was not on the disk yet is gone. The database is given up, or no other head could open it. */

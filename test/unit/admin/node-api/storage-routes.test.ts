@@ -81,7 +81,6 @@ test("what a node reports of its disks is shown and recorded, and outlives the h
   await rack.close();
   const restarted = await openBootRack(t, rack.state);
   t.after(restarted.close);
-  await restarted.storage.load();
   restarted.storage.heard(restarted.node, storage);
   assert.deepEqual(
     await changes(restarted),

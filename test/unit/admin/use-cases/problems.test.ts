@@ -211,12 +211,14 @@ test("writes that keep failing are problems, below a full disk if there is one",
 
 test("a degraded array stays a problem while its report cannot be saved", async (t) => {
   const { core, report, check, nodeOf } = await problemScene(t);
-  const save = t.mock.method(core.storageStore, "saveReport", () => Promise.reject(new Error("no space")));
+  const { table } = core.nodeTables.declared.byNode.find((each) => each.table.name === "node_storage");
+  const save = t.mock.method(table, "write", () => Promise.reject(new Error("no space")));
   await report("n1", { storage: storageWith({ arrays: [array("safe", 5, "degraded", 2)] }) });
   await until("an attempt", () => save.mock.callCount() > 0);
   assert.match((await check()).stdout, /array safe: level 5, degraded/);
   save.mock.restore();
-  await until("it is saved", async () => (await core.storageStore.reportOf(nodeOf("n1").id)) !== undefined);
+  await until("it is saved", () => !table.has(nodeOf("n1").id));
+  assert.equal((await table.read(nodeOf("n1").id)).arrays[0].name, "safe");
 });
 
 test("why lists the problems of a running node, including those of an unknown kind", async (t) => {

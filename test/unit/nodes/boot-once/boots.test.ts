@@ -23,7 +23,7 @@ test("a loader may retry until it requests the start, and the next boot is a nor
   assert.equal(await state(), "pending");
 
   assert.equal((await get(urlIn(first, "start"))).status, 200);
-  await core.oneTimeOrders.load();
+  await core.nodeTables.load();
   assert.equal(await state(), "started");
   assert.equal(core.bootQueue.isLoading(node), false);
   assert.match(await run("why", "n1").catch(String), /n1 started the one-time boot of linux/);

@@ -1,24 +1,24 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { WipeOrders } from "../../../../server/state/store/wipe-orders.ts";
-import type { WipeState } from "../../../../server/state/model/wipe-orders.ts";
+import { NodeTables } from "../../../../server/state/store/node-tables.ts";
+import { openInventory } from "../../../support/inventory/inventory.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
-/** Creates an in-memory store. Calling `open` again simulates a restart of the head. */
-function memory(): { rows: Map<number, WipeState>; open: () => Promise<WipeOrders>; failing: boolean } {
-  const rows = new Map<number, WipeState>();
+/** Creates a database with eight nodes. Calling `open` again simulates a restart of the head. */
+async function storedOrders(t: TestContext): Promise<{ open: () => Promise<WipeOrders>; failing: boolean }> {
+  const { inventory, database } = await openInventory(temporaryDirectory(t));
+  t.after(database.close);
+  await inventory.addNodes({ range: "n[1-8]", ip: "10.0.1.11+" });
   const place = {
-    rows,
     failing: false,
     open: async () => {
-      const orders = new WipeOrders({
-        saveOrder: async (nodeId, order) => {
-          if (place.failing) throw new Error("disk full");
-          rows.set(nodeId, order);
-        },
-        removeOrder: async (nodeId) => void rows.delete(nodeId),
-        orders: async () => new Map(rows),
+      const nodeTables = new NodeTables({
+        ...database,
+        write: (writes) => (place.failing ? Promise.reject(new Error("disk full")) : database.write(writes)),
       });
-      await orders.load();
+      const orders = new WipeOrders(nodeTables);
+      await nodeTables.load();
       return orders;
     },
   };
@@ -28,8 +28,8 @@ function memory(): { rows: Map<number, WipeState>; open: () => Promise<WipeOrder
 const disks = [{ bytes: 1000, serial: "d1" }];
 const order = { id: "1", disks, nowMs: 5 };
 
-test("one boot can fetch a wipe request repeatedly, but a later boot never gets it", async () => {
-  const place = memory();
+test("one boot can fetch a wipe request repeatedly, but a later boot never gets it", async (t) => {
+  const place = await storedOrders(t);
   const orders = await place.open();
   await orders.order(7, order);
   assert.deepEqual(orders.pending(7)?.disks, disks);
@@ -41,8 +41,8 @@ test("one boot can fetch a wipe request repeatedly, but a later boot never gets 
   assert.equal(await orders.carry(8, "boot one"), undefined);
 });
 
-test("a wipe request is consumed only by one run, with the matching boot token and request ID", async () => {
-  const place = memory();
+test("a wipe request is consumed only by one run, with the matching boot token and request ID", async (t) => {
+  const place = await storedOrders(t);
   const orders = await place.open();
   await orders.order(7, order);
   const request = { id: "1", nonce: "n".repeat(16), token: "boot one" };
@@ -63,8 +63,8 @@ test("a wipe request is consumed only by one run, with the matching boot token a
   );
 });
 
-test("a wipe request is not released or consumed if the write to disk fails", async () => {
-  const place = memory();
+test("a wipe request is not released or consumed if the write to disk fails", async (t) => {
+  const place = await storedOrders(t);
   const orders = await place.open();
   await orders.order(7, order);
   place.failing = true;
@@ -77,8 +77,8 @@ test("a wipe request is not released or consumed if the write to disk fails", as
   assert.equal((await orders.spend(7, { id: "1", nonce: "m".repeat(16), token: "boot one" }))?.id, "1");
 });
 
-test("a wipe request can be cancelled, and a new one replaces an unused one", async () => {
-  const orders = await memory().open();
+test("a wipe request can be cancelled, and a new one replaces an unused one", async (t) => {
+  const orders = await (await storedOrders(t)).open();
   assert.equal(await orders.cancel(7), false);
   await orders.order(7, order);
   await orders.order(7, { ...order, id: "2" });
