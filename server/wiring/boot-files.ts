@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { HeadAccounts } from "../nodes/accounts/head-accounts.ts";
-import { Admission, defaultTurnLimits } from "../netboot/boot/admission.ts";
+import { Admission, defaultAdmissionLimits } from "../netboot/boot/admission.ts";
 import { bootOfToken } from "../netboot/boot/boot-number.ts";
 import { bootUrls } from "../netboot/boot/boot-urls.ts";
 import { NodeInitrds } from "../netboot/boot/node-initrds.ts";
@@ -99,7 +99,7 @@ export function createBootFiles(deps: Deps) {
     clock,
     templates: { ipxe: templatesOf("ipxe"), grub: templatesOf("grub"), pxelinux: templatesOf("pxelinux") },
     record: tracker.record,
-    admission: new Admission({ ...defaultTurnLimits, machines: config.boot.concurrent }),
+    admission: new Admission({ ...defaultAdmissionLimits, machines: config.boot.concurrent }),
     elapsedMs: () => performance.now(),
     image: config.image,
     unknownMachines: config.unknownMachines,

@@ -71,7 +71,7 @@ export class Absences {
       phase,
       phaseSinceMs,
       downloadIdleMs: bootQueue.downloadIdleMs(node),
-      isWaiting: wait !== undefined || bootQueue.placeOf(node) !== undefined,
+      isWaiting: wait !== undefined || bootQueue.position(node) !== undefined,
       nowMs,
     });
     let refusal = course.state === "refused" ? course.refusal.message : undefined;

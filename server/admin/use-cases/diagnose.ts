@@ -74,7 +74,7 @@ export class DiagnoseUseCases {
       node,
       phaseSinceMs,
       lastHeartbeatMs,
-      before: bootQueue.placeOf(node),
+      before: bootQueue.position(node),
       downloadIdleMs: bootQueue.downloadIdleMs(node),
       wait: tracker.statusOf(node).wait,
       rules: deps.jobRules.of(node.id),

@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { posix } from "node:path";
 import { buildCommand } from "../../netboot/boot/architecture-fault.ts";
-import { type Asker, ipxeAsker } from "../../netboot/boot/boot-script.ts";
+import { type ScriptClient, ipxeClient } from "../../netboot/boot/boot-script.ts";
 import { previewOptions, previewProxy } from "../../netboot/dhcp/preview.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { formatSubnet } from "../../base/lib/ipv4.ts";
@@ -62,7 +62,7 @@ export async function renderNode(
     ),
     bootScript: bootScripts.preview(
       node,
-      askerOf(loaderKindFor(firmware, deps.loaderFor(node))),
+      scriptClient(loaderKindFor(firmware, deps.loaderFor(node))),
       architecture,
     ),
     kernelArguments:
@@ -103,17 +103,17 @@ function exactFile(files: readonly OverlayFile[], path: string, { name }: Cluste
 }
 
 /** As whom a node's loader asks when it came by TFTP, as most do. */
-function askerOf(kind: LoaderKind): Asker {
+function scriptClient(kind: LoaderKind): ScriptClient {
   switch (kind) {
     case "ipxe": {
-      return ipxeAsker;
+      return ipxeClient;
     }
     case "grub":
     case "shim": {
-      return { ...ipxeAsker, dialect: "grub", via: "tftp" };
+      return { ...ipxeClient, dialect: "grub", via: "tftp" };
     }
     case "pxelinux": {
-      return { ...ipxeAsker, dialect: "pxelinux" };
+      return { ...ipxeClient, dialect: "pxelinux" };
     }
   }
 }

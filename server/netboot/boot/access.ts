@@ -129,7 +129,9 @@ export class BootAccess {
       running: "while the node was still sending reports",
     }[reason];
     const message = `${address} ${requests[step]}, ${cause}`;
-    this.#deps.refuse(node, { step, address, message, ...(mac === undefined ? {} : { mac }) });
+    const refusal: AccessRefusal = { step, address, message };
+    if (mac !== undefined) refusal.mac = mac;
+    this.#deps.refuse(node, refusal);
   }
 }
 

@@ -1,5 +1,5 @@
 import type { ClusterNode } from "../../state/model/node.ts";
-import type { Admission, Turn } from "./admission.ts";
+import type { Admission, SlotResponse } from "./admission.ts";
 import type { BootFile } from "./boot-urls.ts";
 import type { BootPlans } from "./boot-plans.ts";
 
@@ -13,7 +13,7 @@ export type BootQueueDeps = {
 /** Follows the downloads of each boot, and gives the node a download slot of `Admission` for as long as it needs one. */
 export class BootQueue {
   readonly #deps: BootQueueDeps;
-  /** When each node last took a part of a download. A download slot ends after a time limit, so it cannot hold this. */
+  /** The time of the last progress of each unfinished download, by node ID. It must outlast the download slot, which can expire. */
   readonly #progressMs = new Map<number, number>();
 
   constructor(deps: BootQueueDeps) {
@@ -21,8 +21,8 @@ export class BootQueue {
   }
 
   /** Grants the node a download slot, or queues it. */
-  request(node: ClusterNode): Turn {
-    return this.#deps.admission.ask(node.id, this.#deps.elapsedMs());
+  request(node: ClusterNode): SlotResponse {
+    return this.#deps.admission.request(node.id, this.#deps.elapsedMs());
   }
 
   /** Records that the node has downloaded part of its kernel, initrd, overlay or root image. */
@@ -39,32 +39,33 @@ export class BootQueue {
   }
 
   /** Records that the node has started a download. */
-  begins(node: ClusterNode, file: BootFile | "image"): void {
-    if (file === "image") this.#deps.admission.enter(node.id, this.#deps.elapsedMs());
+  downloadStarted(node: ClusterNode, file: BootFile | "image"): void {
+    if (file === "image") this.#deps.admission.grant(node.id, this.#deps.elapsedMs());
     this.progress(node);
-    if (file === "initrd") this.#deps.admission.initrd(node.id, false);
+    if (file === "initrd") this.#deps.admission.initrdStarted(node.id);
   }
 
   /**
    * Records a finished download, and releases the download slot after the last file. The last file is the root image if the root is in RAM
    * and comes from the head, and otherwise the overlay.
    */
-  loaded(node: ClusterNode, file: BootFile | "image"): void {
+  downloadFinished(node: ClusterNode, file: BootFile | "image"): void {
     this.#progressMs.delete(node.id);
-    if (file === "initrd") this.#deps.admission.initrd(node.id, true);
+    if (file === "initrd") this.#deps.admission.initrdFinished(node.id);
     const { root, image } = this.#deps.bootPlans.planOf(node);
     const awaitsRoot = root === "ram" && this.#deps.bootPlans.rootCache(node, image) === undefined;
-    if (file === "image" || (file === "overlay" && !awaitsRoot)) this.#deps.admission.done(node.id);
+    const isLastFile = file === "image" || (file === "overlay" && !awaitsRoot);
+    if (isLastFile) this.#deps.admission.release(node.id);
   }
 
   /** Releases the node's download slot. */
   release(node: ClusterNode): void {
-    this.#deps.admission.done(node.id);
+    this.#deps.admission.release(node.id);
   }
 
   /** Returns the number of machines ahead of this node in the boot queue, or undefined if it is not queued. */
-  placeOf(node: ClusterNode): number | undefined {
-    return this.#deps.admission.placeOf(node.id, this.#deps.elapsedMs());
+  position(node: ClusterNode): number | undefined {
+    return this.#deps.admission.position(node.id, this.#deps.elapsedMs());
   }
 
   /** Returns true while the node is in the boot queue, or makes progress with its downloads. */

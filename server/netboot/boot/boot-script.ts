@@ -7,7 +7,7 @@ import type { OneTimeOrder } from "../../state/model/one-time-boot.ts";
 import { cacheName, type RackCache } from "../../state/model/rack-cache.ts";
 import {
   type BootFile,
-  type BootOf,
+  type BootReference,
   type BootUrls,
   cachedBootUrls,
   type Dialect,
@@ -21,14 +21,15 @@ import { bootInterface, scriptArguments, scriptWords } from "./command-line.ts";
  * Describes the loader that requests a boot script: its script language, protocol (HTTP for iPXE) and IP version. All URLs in the script
  * use the same protocol and IP version, because the firmware may have only an IPv4 or only an IPv6 address.
  */
-export type Asker = {
+export type ScriptClient = {
   dialect: Dialect;
   via: Via;
-  family: IpFamily /** What the loader has reported as its serial number. */;
+  family: IpFamily;
+  /** The machine's serial number, if the loader has reported it. */
   serial?: string | undefined;
 };
 
-export const ipxeAsker: Asker = { dialect: "ipxe", via: "http", family: "ipv4" };
+export const ipxeClient: ScriptClient = { dialect: "ipxe", via: "http", family: "ipv4" };
 
 /** The response to a loader's request for its boot script. */
 export type ScriptResponse =
@@ -37,7 +38,7 @@ export type ScriptResponse =
       machine: BootIdentity;
       node: ClusterNode;
       image: ImageVersion;
-      nonce: string;
+      bootId: string;
       arguments: readonly string[];
       /** The rack cache that the loader tries before the head. */
       cache?: RackCache | undefined;
@@ -59,10 +60,10 @@ const waitSeconds = 5;
 
 /** Returns the URL of a boot file, in the form that the loader uses. */
 export function fileUrl(
-  { dialect, via }: Pick<Asker, "dialect" | "via">,
+  { dialect, via }: Pick<ScriptClient, "dialect" | "via">,
   urls: BootUrls,
   machine: BootIdentity,
-  boot: BootOf,
+  boot: BootReference,
   file: BootFile,
 ): string {
   switch (dialect) {
@@ -85,7 +86,7 @@ export function fileUrl(
  * Returns true if the loader may be sent to a rack cache. PXELINUX never is, because its configuration cannot name a second source.
  * A cache has only HTTP and an IPv4 address.
  */
-export function usesCaches({ dialect, via, family }: Asker): boolean {
+export function usesCaches({ dialect, via, family }: ScriptClient): boolean {
   return dialect !== "pxelinux" && via === "http" && family === "ipv4";
 }
 
@@ -104,7 +105,7 @@ function cacheView(cache: RackCache, files: Record<BootFile, string>, dialect: D
 /** Returns the template variables of a one-time boot. */
 function oneTimeView(
   { machine, node, order }: Extract<ScriptResponse, { kind: "once" }>,
-  loader: Pick<Asker, "dialect" | "via">,
+  loader: Pick<ScriptClient, "dialect" | "via">,
   urls: BootUrls,
 ): object {
   const url = (file: OneTimePath["file"]): string =>
@@ -126,25 +127,25 @@ function oneTimeView(
 
 /** Returns the variables for the template of a boot script. The template's name is `KIND.DIALECT`, such as `boot.ipxe`. */
 export function scriptView(
-  answer: ScriptResponse,
-  { dialect, via, serial }: Pick<Asker, "dialect" | "via" | "serial">,
+  response: ScriptResponse,
+  { dialect, via, serial }: Pick<ScriptClient, "dialect" | "via" | "serial">,
   urls: BootUrls,
 ): object {
-  const always = {
+  const common = {
     head: urls.base,
-    scriptUrl: urls.script(answer.machine),
-    mac: answer.machine.mac,
+    scriptUrl: urls.script(response.machine),
+    mac: response.machine.mac,
     seconds: waitSeconds,
     // PXELINUX has no loops, so it retries by loading another configuration file.
-    againUrl: urls.pxelinuxConfig(via, answer.machine),
+    againUrl: urls.pxelinuxConfig(via, response.machine),
   };
-  switch (answer.kind) {
+  switch (response.kind) {
     case "boot": {
-      const { machine, nonce, node, image, cache, smallInitrd } = answer;
-      const boot = { nonce, image, smallInitrd };
+      const { machine, bootId, node, image, cache, smallInitrd } = response;
+      const boot = { bootId, image, smallInitrd };
       const url = (file: BootFile): string => fileUrl({ dialect, via }, urls, machine, boot, file);
       return {
-        ...always,
+        ...common,
         node: node.name,
         image: referenceOf(image),
         kernelUrl: url("kernel"),
@@ -152,38 +153,38 @@ export function scriptView(
         overlayUrl: url("overlay"),
         cache:
           cache === undefined ? false : cacheView(cache, cachedBootUrls(urls, cache, machine, boot), dialect),
-        arguments: scriptArguments(answer.arguments, { dialect, mac: machine.mac, url }),
+        arguments: scriptArguments(response.arguments, { dialect, mac: machine.mac, url }),
       };
     }
     case "busy": {
-      const { node, before, seconds } = answer;
-      return { ...always, node: node.name, before, seconds };
+      const { node, before, seconds } = response;
+      return { ...common, node: node.name, before, seconds };
     }
     case "denied": {
-      return { ...always, reason: answer.reason, seconds: answer.seconds };
+      return { ...common, reason: response.reason, seconds: response.seconds };
     }
     case "no-image": {
       return {
-        ...always,
-        node: answer.node.name,
-        image: answer.reference,
-        imageName: imageNameOf(answer.reference),
+        ...common,
+        node: response.node.name,
+        image: response.reference,
+        imageName: imageNameOf(response.reference),
       };
     }
     case "wrong-architecture": {
-      return { ...always, node: answer.node.name, reason: answer.reason };
+      return { ...common, node: response.node.name, reason: response.reason };
     }
     case "local": {
-      return { ...always, node: answer.node?.name ?? answer.machine.mac };
+      return { ...common, node: response.node?.name ?? response.machine.mac };
     }
     case "once": {
-      return { ...always, ...oneTimeView(answer, { dialect, via }, urls) };
+      return { ...common, ...oneTimeView(response, { dialect, via }, urls) };
     }
     case "wait": {
-      const { machine, isListed = false } = answer;
+      const { machine, isListed = false } = response;
       const grubScript = urls.grubScript(via, machine);
       return {
-        ...always,
+        ...common,
         grubScript,
         asksSerial: serial === undefined,
         isListed,
@@ -191,7 +192,7 @@ export function scriptView(
       };
     }
     default: {
-      return assertNever(answer);
+      return assertNever(response);
     }
   }
 }

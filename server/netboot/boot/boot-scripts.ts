@@ -10,10 +10,10 @@ import type { ClusterNode } from "../../state/model/node.ts";
 import type { OneTimeOrder } from "../../state/model/one-time-boot.ts";
 import type { SmallInitrd } from "../../state/model/small-initrd.ts";
 import { bootsLocally } from "../../state/model/settings/local-boot.ts";
-import { type BootAccess, type DenialReason, denialText } from "./access.ts";
+import { type BootAccess, type Caller, type DenialReason, denialText } from "./access.ts";
 import { architectureFault, architectureOfFirmware } from "./architecture-fault.ts";
-import { lacking } from "./boot-plan.ts";
-import { type Asker, ipxeAsker, type ScriptResponse } from "./boot-script.ts";
+import { type BootPlan, lacking } from "./boot-plan.ts";
+import { type ScriptClient, ipxeClient, type ScriptResponse } from "./boot-script.ts";
 import { type BootFile, cachedBootUrls, type IpFamily } from "./boot-urls.ts";
 import { scriptArguments } from "./command-line.ts";
 import type { Credentials } from "./credentials.ts";
@@ -23,7 +23,7 @@ import type { BootPlans } from "./boot-plans.ts";
 import type { BootQueue } from "./boot-queue.ts";
 import { IterationCache } from "./iteration-cache.ts";
 import type { OneTimeBoots } from "./one-time-boots.ts";
-import { previewNumber, ScriptRenderer, type ScriptRendererDeps } from "./script-renderer.ts";
+import { previewBootId, ScriptRenderer, type ScriptRendererDeps } from "./script-renderer.ts";
 import type { UnknownMachinePolicy } from "../../state/model/unknown-machines.ts";
 
 export type BootScriptsDeps = ScriptRendererDeps & {
@@ -54,7 +54,7 @@ export type BootScriptsDeps = ScriptRendererDeps & {
 
 /** The result of a running node's request to boot with kexec. */
 export type KexecBoot =
-  | { kind: "begun"; nonce: string; sources: readonly BootFileUrls[]; commandLine: string }
+  | { kind: "begun"; bootId: string; sources: readonly BootFileUrls[]; commandLine: string }
   | { kind: "queued" }
   | { kind: "refused"; reason: string };
 
@@ -73,55 +73,42 @@ export class BootScripts {
 
   /**
    * Starts a boot if the client at `address` may boot as the node and a download slot is free. Returns the boot script,
-   * or a script that waits and retries.
+   * or a script that waits and retries. `claimed` is the machine that the request's path names.
    */
-  beginBoot(asked: BootIdentity, address: string, asker: Asker = ipxeAsker): string {
-    const { access, record, clock, bootPlans, oneTimeBoots } = this.#deps;
-    const node = this.#nodeOf(asked);
-    if (node === undefined) return this.#wait(asked, address, asker);
-    const machine = identityOf(asked.mac, node);
-    const subject = subjectOf(machine.mac, node);
-    const caller = { address, mac: asked.mac };
+  beginBoot(claimed: BootIdentity, address: string, client: ScriptClient = ipxeClient): string {
+    const { directory, access, bootPlans, oneTimeBoots } = this.#deps;
+    const node = this.#findNode(claimed);
+    if (node === undefined) return this.#unknownMachineScript(claimed, address, client);
+    const machine = identityOf(claimed.mac, node);
+    const caller = { address, mac: claimed.mac };
+
     oneTimeBoots.noteNextBoot(node, caller);
     const order = oneTimeBoots.pending(node);
-    if (order === undefined && bootsLocally(node, this.#deps.directory)) {
-      // The script for booting from the local disk contains no secrets, so any client may fetch it.
-      if (access.isNode(node, caller)) record({ kind: "local", ...subject, atMs: clock.nowMs() });
-      return this.#renderer.render({ kind: "local", machine, node }, asker);
-    }
+    const bootsFromDisk = order === undefined && bootsLocally(node, directory);
+    if (bootsFromDisk) return this.#localBootScript(machine, node, caller, client);
+
     const denial = access.denyBoot(node, caller);
-    if (denial !== undefined) return this.#denied(asked, denial, address, asker);
+    if (denial !== undefined) return this.#deniedScript(claimed, denial, address, client);
+
     const firmware = this.#deps.firmwareOf?.(node, machine.mac);
-    if (order !== undefined) return this.#beginOneTimeBoot({ machine, node, order }, firmware, asker);
+    if (order !== undefined) return this.#beginOneTimeBoot({ machine, node, order }, firmware, client);
+
     const plan = bootPlans.planOf(node, architectureOfFirmware(firmware), this.#findImage);
-    const { reference, image, root } = plan;
-    if (image === undefined) {
-      const text = this.#renderAndRecord({ kind: "no-image", machine, node, reference }, asker);
-      record({ kind: "refused", ...subject, atMs: clock.nowMs(), step: "script", message: lacking(plan) });
-      return text;
-    }
-    const reason = architectureFault(node, plan, firmware)?.message;
-    if (reason !== undefined) {
-      const text = this.#renderAndRecord({ kind: "wrong-architecture", machine, node, reason }, asker);
-      record({ kind: "refused", ...subject, atMs: clock.nowMs(), step: "script", message: reason });
-      return text;
-    }
-    const obstacle = this.#deps.exchanges.imageObstacle(node, image);
-    if (obstacle !== undefined) {
-      record({ kind: "refused", ...subject, atMs: clock.nowMs(), step: "script", message: obstacle });
-      const text = "this node must use TLS, but its image was built without it";
-      return this.#renderer.render({ kind: "denied", machine: asked, reason: text, seconds: 10 }, asker);
-    }
-    const busy = this.#queue(machine, node, asker);
-    if (busy !== undefined) return busy;
-    const nonce = this.#newBoot(node, machine.mac, image);
+    const { image, root } = plan;
+    if (image === undefined) return this.#noImageScript(machine, node, plan, client);
+    const mismatch = architectureFault(node, plan, firmware);
+    if (mismatch !== undefined) return this.#wrongArchitectureScript(machine, node, mismatch.message, client);
+    const tlsReason = this.#deps.exchanges.imageObstacle(node, image);
+    if (tlsReason !== undefined) return this.#tlsRequiredScript(claimed, node, tlsReason, client);
+
+    const queuedScript = this.#takeSlotOrQueue(machine, node, client);
+    if (queuedScript !== undefined) return queuedScript;
+
+    const bootId = this.#issueBootId(node, machine.mac, image);
     const smallInitrd = this.#deps.initrds.cached(node)?.id;
-    const { text, bytes } = this.#renderer.bootScript(
-      { machine, node, image, root, nonce, smallInitrd },
-      asker,
-    );
-    record({ kind: "script", ...subject, atMs: clock.nowMs(), bytes, known: true });
-    return text;
+    const script = this.#renderer.bootScript({ machine, node, image, root, bootId, smallInitrd }, client);
+    this.#recordScript(machine.mac, node, script.bytes);
+    return script.text;
   }
 
   /** Starts a boot for which the node's agent is the loader. It gets the files and arguments that iPXE would get on the NIC `mac`. */
@@ -137,34 +124,35 @@ export class BootScripts {
       const reason = `image ${image.name} is built for ${image.architecture}, but the node runs ${architecture}`;
       return { kind: "refused", reason };
     }
-    // The whole overlay of such a version needs the credential, which an agent with TLS does not send in plain text.
+    // An image without TLS gets its overlay in plain text, in exchange for the credential. An agent that has used TLS
+    // does not send its credential in plain text.
     if (!hasTlsInitrd(image) && this.#deps.exchanges.hasUsedTls(node))
       return { kind: "refused", reason: `image ${image.name}@${image.version} was built without TLS` };
     if (bootQueue.request(node).kind === "wait") return { kind: "queued" };
     const machine = identityOf(mac, node);
-    const nonce = this.#newBoot(node, machine.mac, image);
-    const url = (file: BootFile): string => urls.ipv4.file(machine, { nonce, image }, file);
+    const bootId = this.#issueBootId(node, machine.mac, image);
+    const url = (file: BootFile): string => urls.ipv4.file(machine, { bootId, image }, file);
     const list = bootPlans.argumentsOf(machine, node, { image, root });
-    const cached = this.#cachedBoot(machine, node, { nonce, image });
+    const cached = this.#rackCacheUrls(machine, node, { bootId, image });
     const fromHead = { kernel: url("kernel"), initrd: url("initrd"), overlay: url("overlay") };
     return {
       kind: "begun",
-      nonce,
+      bootId,
       sources: cached === undefined ? [fromHead] : [cached, fromHead],
       commandLine: scriptArguments(list, { dialect: "ipxe", mac, url }),
     };
   }
 
   /** Returns a script that waits and retries, for use when the connection limit is reached. Does not start a boot. */
-  putOff(asked: BootIdentity, asker: Asker): string {
-    const node = this.#nodeOf(asked);
-    if (node === undefined) return this.#renderer.render({ kind: "wait", machine: asked }, asker);
-    return this.#busy(asked, node, this.#deps.bootQueue.counters().waiting, asker);
+  retryScript(claimed: BootIdentity, client: ScriptClient): string {
+    const node = this.#findNode(claimed);
+    if (node === undefined) return this.#renderer.render({ kind: "wait", machine: claimed }, client);
+    return this.#busyScript(claimed, node, this.#deps.bootQueue.counters().waiting, client);
   }
 
   /** Returns GRUB's initial configuration. */
-  grubConfig(machine: BootIdentity | undefined, asker: Pick<Asker, "via" | "family">): string {
-    return this.#renderer.grubConfig(machine, asker);
+  grubConfig(machine: BootIdentity | undefined, client: Pick<ScriptClient, "via" | "family">): string {
+    return this.#renderer.grubConfig(machine, client);
   }
 
   /** Returns the script with which iPXE waits for its link and for the head. */
@@ -173,140 +161,188 @@ export class BootScripts {
   }
 
   /** Returns the script that this machine would receive, without starting a boot or taking a download slot. */
-  peek(asked: BootIdentity, asker: Asker = ipxeAsker, architecture?: ImageArchitecture): string {
-    const node = this.#nodeOf(asked);
-    if (node === undefined) return this.#renderer.render({ kind: "wait", machine: asked }, asker);
-    const machine = identityOf(asked.mac, node);
+  peek(claimed: BootIdentity, client: ScriptClient = ipxeClient, architecture?: ImageArchitecture): string {
+    const node = this.#findNode(claimed);
+    if (node === undefined) return this.#renderer.render({ kind: "wait", machine: claimed }, client);
+    const machine = identityOf(claimed.mac, node);
     const order = this.#deps.oneTimeBoots.pending(node);
-    if (order !== undefined) return this.#renderer.render({ kind: "once", machine, node, order }, asker);
+    if (order !== undefined) return this.#renderer.render({ kind: "once", machine, node, order }, client);
     if (bootsLocally(node, this.#deps.directory))
-      return this.#renderer.render({ kind: "local", machine, node }, asker);
+      return this.#renderer.render({ kind: "local", machine, node }, client);
     const { reference, image, root } = this.#deps.bootPlans.planOf(node, architecture);
     if (image === undefined)
-      return this.#renderer.render({ kind: "no-image", machine, node, reference }, asker);
-    return this.#renderer.bootScript({ machine, node, image, root, nonce: previewNumber }, asker).text;
+      return this.#renderer.render({ kind: "no-image", machine, node, reference }, client);
+    return this.#renderer.bootScript({ machine, node, image, root, bootId: previewBootId }, client).text;
   }
 
   /** Returns the script that this node would receive. */
-  preview(node: ClusterNode, asker: Asker, architecture?: ImageArchitecture): string {
+  preview(node: ClusterNode, client: ScriptClient, architecture?: ImageArchitecture): string {
     const [mac] = node.macs;
     if (mac === undefined) return `# ${node.name} has no MAC address, so its boot script cannot be shown\n`;
-    return this.peek({ mac }, asker, architecture);
+    return this.peek({ mac }, client, architecture);
   }
 
   /**
    * Finds the node that a script request is for. A loader sends only its MAC address. If that address is not in the inventory, the node is
    * found by the identifiers (such as the UUID) in the machine's earlier DHCP requests.
    */
-  #nodeOf(asked: BootIdentity): ClusterNode | undefined {
+  #findNode(claimed: BootIdentity): ClusterNode | undefined {
     const { directory, nodeSeenAt } = this.#deps;
-    const node = nodeOfIdentity(asked, directory);
-    const isKnown = node !== undefined || directory.byMac(asked.mac) !== undefined;
-    return isKnown ? node : nodeSeenAt(asked.mac);
+    const node = nodeOfIdentity(claimed, directory);
+    const isKnown = node !== undefined || directory.byMac(claimed.mac) !== undefined;
+    return isKnown ? node : nodeSeenAt(claimed.mac);
+  }
+
+  #unknownMachineScript(machine: BootIdentity, address: string, client: ScriptClient): string {
+    const { serialReports, unknownMachines } = this.#deps;
+    const { serial, dialect } = client;
+    if (serial !== undefined) serialReports?.note(machine.mac, address, serial);
+    const isListed = serialReports?.isListed(machine.mac) === true;
+    // PXELINUX cannot report a serial number, so the head does not wait for one.
+    const awaitsSerial = serial === undefined && dialect !== "pxelinux";
+    if (unknownMachines === "serial" && !awaitsSerial && !isListed)
+      return this.#renderer.render({ kind: "local", machine }, client);
+
+    const text = this.#renderer.render({ kind: "wait", machine, isListed }, client);
+    // GRUB reports its serial number from within a script that has already been recorded.
+    const isRecorded = dialect === "grub" && serial !== undefined;
+    if (!isRecorded) this.#recordScript(machine.mac, undefined, Buffer.byteLength(text));
+    return text;
+  }
+
+  /** Any client may fetch this script, because it contains no secrets. Only the node's own request is recorded. */
+  #localBootScript(machine: BootIdentity, node: ClusterNode, caller: Caller, client: ScriptClient): string {
+    const { access, record, clock } = this.#deps;
+    if (access.isNode(node, caller))
+      record({ kind: "local", ...subjectOf(machine.mac, node), atMs: clock.nowMs() });
+    return this.#renderer.render({ kind: "local", machine, node }, client);
+  }
+
+  #deniedScript(machine: BootIdentity, denial: DenialReason, address: string, client: ScriptClient): string {
+    // A node that was reset counts as running until its heartbeats time out. It retries every second, to boot soon after that.
+    const seconds = denial === "running" ? 1 : 10;
+    const reason = denialText(denial, address);
+    return this.#renderer.render({ kind: "denied", machine, reason, seconds }, client);
   }
 
   #beginOneTimeBoot(
     boot: { machine: BootIdentity; node: ClusterNode; order: OneTimeOrder },
     firmware: string | undefined,
-    asker: Asker,
+    client: ScriptClient,
   ): string {
     const { machine, node, order } = boot;
-    const busy = this.#queue(machine, node, asker);
-    if (busy !== undefined) return busy;
-    const error = this.#deps.oneTimeBoots.attempt(node, order, { firmware, dialect: asker.dialect });
-    if (error === undefined) return this.#renderAndRecord({ kind: "once", ...boot }, asker);
+    const queuedScript = this.#takeSlotOrQueue(machine, node, client);
+    if (queuedScript !== undefined) return queuedScript;
+    const error = this.#deps.oneTimeBoots.attempt(node, order, { firmware, dialect: client.dialect });
+    if (error === undefined) return this.#renderAndRecord({ kind: "once", ...boot }, client);
     const reason = `the one-time boot failed, and a normal boot follows: ${error}`;
-    return this.#renderer.render({ kind: "denied", machine, reason, seconds: 10 }, asker);
+    return this.#renderer.render({ kind: "denied", machine, reason, seconds: 10 }, client);
   }
 
-  #denied(machine: BootIdentity, denial: DenialReason, address: string, asker: Asker): string {
-    // The node is still marked as up. Retry every second, so that a node that was reset boots as soon as that mark expires.
-    const seconds = denial === "running" ? 1 : 10;
-    return this.#renderer.render(
-      { kind: "denied", machine, reason: denialText(denial, address), seconds },
-      asker,
+  #noImageScript(machine: BootIdentity, node: ClusterNode, plan: BootPlan, client: ScriptClient): string {
+    const text = this.#renderAndRecord(
+      { kind: "no-image", machine, node, reference: plan.reference },
+      client,
     );
+    this.#recordRefused(machine.mac, node, lacking(plan));
+    return text;
   }
 
-  /** Takes a download slot for the node. If none is free, it returns a script that waits. */
-  #queue(machine: BootIdentity, node: ClusterNode, asker: Asker): string | undefined {
+  #wrongArchitectureScript(
+    machine: BootIdentity,
+    node: ClusterNode,
+    reason: string,
+    client: ScriptClient,
+  ): string {
+    const text = this.#renderAndRecord({ kind: "wrong-architecture", machine, node, reason }, client);
+    this.#recordRefused(machine.mac, node, reason);
+    return text;
+  }
+
+  /** The client gets a fixed text. Only the event has the `details`. */
+  #tlsRequiredScript(
+    machine: BootIdentity,
+    node: ClusterNode,
+    details: string,
+    client: ScriptClient,
+  ): string {
+    this.#recordRefused(machine.mac, node, details);
+    const reason = "this node must use TLS, but its image was built without it";
+    return this.#renderer.render({ kind: "denied", machine, reason, seconds: 10 }, client);
+  }
+
+  /** Takes a download slot for the node and returns undefined. If no slot is free, queues the node and returns a script that waits. */
+  #takeSlotOrQueue(machine: BootIdentity, node: ClusterNode, client: ScriptClient): string | undefined {
     const { bootQueue, record, clock } = this.#deps;
-    const turn = bootQueue.request(node);
-    if (turn.kind === "go") return undefined;
-    if (turn.joined)
-      record({ kind: "waiting", ...subjectOf(machine.mac, node), atMs: clock.nowMs(), before: turn.before });
-    return this.#busy(machine, node, turn.before, asker);
+    const slot = bootQueue.request(node);
+    if (slot.kind === "go") return undefined;
+    if (slot.joined)
+      record({ kind: "waiting", ...subjectOf(machine.mac, node), atMs: clock.nowMs(), before: slot.before });
+    return this.#busyScript(machine, node, slot.before, client);
   }
 
-  /** Returns the ID of a new boot of this image version. */
-  #newBoot(node: ClusterNode, mac: Mac, image: ImageVersion): string {
+  /** Returns a script that waits and retries. Machines further back in the queue wait longer, to limit the request rate. */
+  #busyScript(machine: BootIdentity, node: ClusterNode, before: number, client: ScriptClient): string {
+    const seconds = Math.min(10, 2 + Math.floor(before / 50));
+    return this.#renderer.render({ kind: "busy", machine, node, before, seconds }, client);
+  }
+
+  /** Returns the ID of a new boot, and fixes the image version and the initrd that this boot uses. */
+  #issueBootId(node: ClusterNode, mac: Mac, image: ImageVersion): string {
     const { credentials, clock, initrds, caches } = this.#deps;
-    const nonce = credentials.beginBoot(node, clock.nowMs());
+    const bootId = credentials.beginBoot(node, clock.nowMs());
     initrds.choose(node, mac, image, (small) => caches.hasSmallInitrd(node, image, small));
     this.#deps.bootPlans.noteScripted(node, image);
     this.#deps.onBoot?.(image);
-    return nonce;
+    return bootId;
   }
 
   /** Returns the URLs of a boot through the node's rack cache, or undefined if the node must download from the head. */
-  #cachedBoot(
+  #rackCacheUrls(
     machine: BootIdentity,
     node: ClusterNode,
-    boot: { nonce: string; image: ImageVersion },
+    boot: { bootId: string; image: ImageVersion },
   ): Record<BootFile, string> | undefined {
     const cache = this.#deps.caches.verified(node, boot.image);
     const smallInitrd = this.#deps.initrds.cached(node)?.id;
     return cache && cachedBootUrls(this.#deps.urls.ipv4, cache, machine, { ...boot, smallInitrd });
   }
 
-  #wait(machine: BootIdentity, address: string, asker: Asker): string {
-    const { serialReports } = this.#deps;
-    if (asker.serial !== undefined) serialReports?.note(machine.mac, address, asker.serial);
-    const response = {
-      kind: "wait",
-      machine,
-      isListed: serialReports?.isListed(machine.mac) === true,
-    } as const;
-    const hasReported = asker.serial !== undefined || asker.dialect === "pxelinux";
-    if (this.#deps.unknownMachines === "serial" && hasReported && !response.isListed)
-      return this.#renderer.render({ kind: "local", machine }, asker);
-    // GRUB reports its serial number from within a script that has already been recorded.
-    return asker.dialect === "grub" && asker.serial !== undefined
-      ? this.#renderer.render(response, asker)
-      : this.#renderAndRecord(response, asker);
-  }
-
-  /** Returns a script that waits and retries. Machines further back in the queue wait longer, to limit the request rate. */
-  #busy(machine: BootIdentity, node: ClusterNode, before: number, asker: Asker): string {
-    const seconds = Math.min(10, 2 + Math.floor(before / 50));
-    return this.#renderer.render({ kind: "busy", machine, node, before, seconds }, asker);
-  }
-
-  /** Renders a script that needs no boot ID, and records that the machine has fetched it. */
+  /** Renders a script that needs no boot ID, and records that the node has fetched it. */
   #renderAndRecord(
-    response: Extract<ScriptResponse, { kind: "wait" | "no-image" | "wrong-architecture" | "once" }>,
-    asker: Asker,
+    response: Extract<ScriptResponse, { kind: "no-image" | "wrong-architecture" | "once" }>,
+    client: ScriptClient,
   ): string {
-    const text = this.#renderer.render(response, asker);
-    const { record, clock } = this.#deps;
-    record({
-      kind: "script",
-      ...subjectOf(response.machine.mac, response.kind === "wait" ? undefined : response.node),
-      atMs: clock.nowMs(),
-      bytes: Buffer.byteLength(text),
-      known: response.kind !== "wait",
-    });
+    const text = this.#renderer.render(response, client);
+    this.#recordScript(response.machine.mac, response.node, Buffer.byteLength(text));
     return text;
   }
 
+  #recordScript(mac: Mac, node: ClusterNode | undefined, bytes: number): void {
+    const { record, clock } = this.#deps;
+    record({
+      kind: "script",
+      ...subjectOf(mac, node),
+      atMs: clock.nowMs(),
+      bytes,
+      known: node !== undefined,
+    });
+  }
+
+  #recordRefused(mac: Mac, node: ClusterNode, message: string): void {
+    const { record, clock } = this.#deps;
+    record({ kind: "refused", ...subjectOf(mac, node), atMs: clock.nowMs(), step: "script", message });
+  }
+
+  /** Looks up an image at most once in an event-loop iteration. */
   readonly #findImage: ImageCatalog["find"] = (reference, architecture) => {
     const key = `${reference} ${architecture}`;
     return this.#images.get(key, () =>
-      this.#sameImage(key, this.#deps.catalog.find(reference, architecture)),
+      this.#reuseIfUnchanged(key, this.#deps.catalog.find(reference, architecture)),
     );
   };
 
-  #sameImage(key: string, found: ImageVersion | undefined): ImageVersion | undefined {
+  #reuseIfUnchanged(key: string, found: ImageVersion | undefined): ImageVersion | undefined {
     const last = this.#lastImages.get(key);
     if (found === undefined) this.#lastImages.delete(key);
     else if (!isDeepStrictEqual(found, last)) this.#lastImages.set(key, found);

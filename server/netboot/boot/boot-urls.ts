@@ -28,24 +28,24 @@ export type BootFile = "kernel" | "initrd" | "overlay";
 export type Via = "http" | "tftp";
 
 /** A boot ID and the image version that this boot uses. The version stays fixed even if a newer one is built during the boot. */
-export type BootOf = { nonce: string; image: Pick<ImageVersion, "name" | "version"> };
+export type BootReference = { bootId: string; image: Pick<ImageVersion, "name" | "version"> };
 
 /** Builders for all URLs and paths of a boot. They contain the machine's identity and, where needed, the boot ID. */
 export type BootUrls = {
   /** The head's base URL, such as `http://10.0.1.1:8080`. */
   base: string;
   script: (machine: BootIdentity) => string;
-  file: (machine: BootIdentity, boot: BootOf, file: BootFile) => string;
+  file: (machine: BootIdentity, boot: BootReference, file: BootFile) => string;
   /** Like `file`, but in GRUB's syntax: `(PROTOCOL,SERVER)/PATH`. */
-  grubFile: (via: Via, machine: BootIdentity, boot: BootOf, file: BootFile) => string;
+  grubFile: (via: Via, machine: BootIdentity, boot: BootReference, file: BootFile) => string;
   /** URL of the overlay for a loader that has the kernel and the initrd from a rack cache. It tells the head which version those are. */
-  overlayAfterCache: (machine: BootIdentity, boot: BootOf) => string;
+  overlayAfterCache: (machine: BootIdentity, boot: BootReference) => string;
   /** URL of the squashfs that the initrd downloads for a root in RAM. It has no boot ID, because all boots share the file. */
   rootImage: (machine: BootIdentity, image: Pick<ImageVersion, "name" | "version">) => string;
   /** Path of the boot script for GRUB. If `machine` is undefined, it contains a variable that GRUB replaces with its MAC address. */
   grubScript: (via: Via, machine: BootIdentity | undefined) => string;
   /** Like `file`, but a TFTP URL. */
-  tftpFile: (machine: BootIdentity, boot: BootOf, file: BootFile) => string;
+  tftpFile: (machine: BootIdentity, boot: BootReference, file: BootFile) => string;
   /** TFTP URL of a PXELINUX configuration. `via` is the protocol for the files that the configuration names. */
   pxelinuxConfig: (via: Via, machine: BootIdentity) => string;
   /** URL of a file of a one-time boot, in the syntax of a loader. */
@@ -77,8 +77,8 @@ export function bootUrls(address: string, port: number): BootUrls {
     base,
     script: (machine) => `${base}/${own(machine)}/script.ipxe`,
     file: (machine, boot, file) => `${base}/${own(machine)}/${fileSegments(boot, file)}`,
-    overlayAfterCache: (machine, { nonce, image }) =>
-      `${base}/${own(machine)}/${nonce}/${image.name}/${image.version}/overlay`,
+    overlayAfterCache: (machine, { bootId, image }) =>
+      `${base}/${own(machine)}/${bootId}/${image.name}/${image.version}/overlay`,
     rootImage: (machine, { name, version }) => `${base}/${own(machine)}/${name}/${version}/${rootImageFile}`,
     grubScript: (via, machine) =>
       `${device(via)}/${machine === undefined ? "boot/${net_default_mac}" : own(machine)}/script.grub`,
@@ -116,7 +116,7 @@ export function cachedBootUrls(
   urls: BootUrls,
   cache: RackCache,
   machine: BootIdentity,
-  boot: { nonce: string; image: ImageBuild; smallInitrd?: string | undefined },
+  boot: { bootId: string; image: ImageBuild; smallInitrd?: string | undefined },
 ): Record<BootFile, string> {
   return {
     kernel: cacheUrl(cache, boot.image, "kernel"),
@@ -125,8 +125,8 @@ export function cachedBootUrls(
   };
 }
 
-function fileSegments({ nonce, image }: BootOf, file: BootFile): string {
-  return file === "overlay" ? `${nonce}/${file}` : `${nonce}/${image.name}/${image.version}/${file}`;
+function fileSegments({ bootId, image }: BootReference, file: BootFile): string {
+  return file === "overlay" ? `${bootId}/${file}` : `${bootId}/${image.name}/${image.version}/${file}`;
 }
 
 /**
@@ -165,13 +165,13 @@ export type OwnPath = {
   file:
     | { kind: "script"; dialect: Dialect }
     | { kind: "loader"; name: string }
-    | { kind: "overlay"; nonce: string }
+    | { kind: "overlay"; bootId: string }
     /** `image` is a reference for the image store, in the form `name@version`. */
-    | { kind: "image-file"; nonce: string; image: string; file: "kernel" | "initrd" };
+    | { kind: "image-file"; bootId: string; image: string; file: "kernel" | "initrd" };
 };
 
 const ownPath =
-  /^\/*boot\/(?<machine>[^/]{12,81})\/(?:script\.(?<dialect>ipxe|grub)|loader\/(?<name>[A-Za-z0-9][A-Za-z0-9._-]*)|(?<nonce>[0-9a-f]{8,64})\/(?:overlay|(?<image>[a-z0-9.-]{1,64})\/(?<version>[0-9a-f.-]{1,32})\/(?<file>kernel|initrd)))$/;
+  /^\/*boot\/(?<machine>[^/]{12,81})\/(?:script\.(?<dialect>ipxe|grub)|loader\/(?<name>[A-Za-z0-9][A-Za-z0-9._-]*)|(?<bootId>[0-9a-f]{8,64})\/(?:overlay|(?<image>[a-z0-9.-]{1,64})\/(?<version>[0-9a-f.-]{1,32})\/(?<file>kernel|initrd)))$/;
 
 /**
  * Parses `boot/IDENTITY/{script.ipxe,script.grub,loader/FILE,BOOT/overlay,BOOT/IMAGE/VERSION/{kernel,initrd}}`. Leading slashes are
@@ -181,12 +181,12 @@ export function readOwnPath(path: string): OwnPath | undefined {
   const match = ownPath.exec(path)?.groups;
   const machine = readIdentity(match?.["machine"] ?? "");
   if (match === undefined || machine === undefined) return undefined;
-  const { dialect, name, nonce = "", file } = match;
+  const { dialect, name, bootId = "", file } = match;
   if (dialect !== undefined) return { machine, file: { kind: "script", dialect: dialect as Dialect } };
   if (name !== undefined) return { machine, file: { kind: "loader", name } };
-  if (file === undefined) return { machine, file: { kind: "overlay", nonce } };
+  if (file === undefined) return { machine, file: { kind: "overlay", bootId } };
   const image = `${match["image"]}@${match["version"]}`;
-  return { machine, file: { kind: "image-file", nonce, image, file: file as "kernel" | "initrd" } };
+  return { machine, file: { kind: "image-file", bootId, image, file: file as "kernel" | "initrd" } };
 }
 
 /**

@@ -65,7 +65,7 @@ export function commandLineMeter({
     const loader = inherited("loader", node, directory, site).value;
     const dialect = loader === "shim" ? "grub" : loader;
     const url = (file: BootFile): string =>
-      fileUrl({ dialect, via: "http" }, urls, machine, { nonce: anyBootId, image }, file);
+      fileUrl({ dialect, via: "http" }, urls, machine, { bootId: anyBootId, image }, file);
     return commandLineLength(list, { dialect, mac: machine.mac, url });
   };
   // Use the longest command line among the image's architectures, because the machine may have any of them.

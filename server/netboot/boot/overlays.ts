@@ -26,7 +26,7 @@ export type OverlaysDeps = {
   ) => Rope | Promise<Rope>;
   /** Builds the part with the boot token. For an image version without TLS, that is the whole overlay. */
   secretArchive: (node: ClusterNode, token: string, image: ImageVersion | undefined) => Promise<Rope>;
-  /** Checks the machine's proof of identity, which is not validated yet. It throws an AppError to refuse the machine. */
+  /** Checks the machine's proof of identity, which is untrusted input. Throws an AppError to refuse the machine. */
   identify?: (node: ClusterNode, claim: InitrdCaller & { identity: unknown }) => Promise<void>;
 };
 
@@ -67,7 +67,8 @@ export class Overlays {
    */
   async forInitrd(node: ClusterNode, claim: InitrdCaller & { identity: unknown }): Promise<Rope> {
     const { credentials, access, exchanges, scriptedImage, identify } = this.#deps;
-    // After kexec, the initrd may be faster than the time for which users of the previous system are kept from posing as the node.
+    // A user of the previous system could pose as the initrd, so the head waits until that system has stopped reporting.
+    // After kexec, the real initrd can arrive before that time has passed.
     if (access.previousSystemRuns(node))
       throw new AppError("unavailable", "the node's previous system has sent a report in the last seconds");
     const image = scriptedImage(node);

@@ -19,10 +19,10 @@ export type ScriptSource = {
   template: unknown;
 };
 
-type Kept = { source: ScriptSource; pieces: readonly string[]; bytes: number };
+type Entry = { source: ScriptSource; pieces: readonly string[]; bytes: number };
 
 /** Maximum number of cached scripts, which take about 20 MB. */
-const keptScripts = 8192;
+const maxScripts = 8192;
 
 /**
  * Caches rendered boot scripts, so that a new boot only needs its boot ID inserted. A script is rendered again when its node, groups, image
@@ -30,28 +30,28 @@ const keptScripts = 8192;
  */
 export class ScriptCache {
   /** The entries are in insertion order, so the oldest is evicted first. */
-  readonly #kept = new Map<string, Kept>();
+  readonly #entries = new Map<string, Entry>();
 
   /**
-   * Returns the cached script for `key` with the boot ID (`number.text`) inserted; calls `render` on a cache miss. Because the ID differs
-   * for every boot, `render` must write `number.placeholder` instead: a unique string of the same length.
+   * Returns the cached script for `key` with the boot ID (`bootId.text`) inserted; calls `render` on a cache miss. Because the ID differs
+   * for every boot, `render` must write `bootId.placeholder` instead: a unique string of the same length.
    */
   script(
     key: string,
     source: ScriptSource,
-    number: { text: string; placeholder: string },
+    bootId: { text: string; placeholder: string },
     render: () => string,
   ): { text: string; bytes: number } {
-    let kept = this.#kept.get(key);
-    if (kept === undefined || !isSame(kept.source, source)) {
+    let entry = this.#entries.get(key);
+    if (entry === undefined || !isSame(entry.source, source)) {
       const text = render();
-      kept = { source, pieces: text.split(number.placeholder), bytes: Buffer.byteLength(text) };
-      this.#kept.delete(key);
-      this.#kept.set(key, kept);
-      const [oldest] = this.#kept.keys();
-      if (this.#kept.size > keptScripts && oldest !== undefined) this.#kept.delete(oldest);
+      entry = { source, pieces: text.split(bootId.placeholder), bytes: Buffer.byteLength(text) };
+      this.#entries.delete(key);
+      this.#entries.set(key, entry);
+      const [oldest] = this.#entries.keys();
+      if (this.#entries.size > maxScripts && oldest !== undefined) this.#entries.delete(oldest);
     }
-    return { text: kept.pieces.join(number.text), bytes: kept.bytes };
+    return { text: entry.pieces.join(bootId.text), bytes: entry.bytes };
   }
 }
 

@@ -5,7 +5,7 @@ import type { ImageVersion } from "../../state/model/image.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { RackCache } from "../../state/model/rack-cache.ts";
 import type { Templates } from "../../base/template/engine.ts";
-import { type Asker, type ScriptResponse, scriptView, usesCaches } from "./boot-script.ts";
+import { type ScriptClient, type ScriptResponse, scriptView, usesCaches } from "./boot-script.ts";
 import type { BootUrls, Dialect, IpFamily } from "./boot-urls.ts";
 import type { RootForm } from "./root-arguments.ts";
 import { ScriptCache } from "./script-cache.ts";
@@ -29,7 +29,7 @@ type Boot = Omit<Extract<ScriptResponse, { kind: "boot" }>, "kind" | "arguments"
 const placeholder = randomBytes(20).toString("hex");
 
 /** Shown instead of a real boot ID when a script is only displayed. */
-export const previewNumber = "0".repeat(placeholder.length);
+export const previewBootId = "0".repeat(placeholder.length);
 
 /** Renders the scripts of each loader from their templates, and caches those that start a boot. */
 export class ScriptRenderer {
@@ -41,41 +41,41 @@ export class ScriptRenderer {
     this.#deps = deps;
   }
 
-  render(response: ScriptResponse, asker: Asker): string {
-    const view = scriptView(response, asker, this.#urls(asker.family));
-    return this.#template(response.kind, asker.dialect)(view);
+  render(response: ScriptResponse, client: ScriptClient): string {
+    const view = scriptView(response, client, this.#urls(client.family));
+    return this.#template(response.kind, client.dialect)(view);
   }
 
   /** Returns the script that starts a boot, and its size. */
   bootScript(
-    { machine, node, image, root, nonce, smallInitrd }: Boot,
-    asker: Asker,
+    { machine, node, image, root, bootId, smallInitrd }: Boot,
+    client: ScriptClient,
   ): { text: string; bytes: number } {
     const { directory, caches, bootPlans } = this.#deps;
     const source = {
-      loaderCache: usesCaches(asker) ? caches.verified(node, image) : undefined,
+      loaderCache: usesCaches(client) ? caches.verified(node, image) : undefined,
       rootCache: bootPlans.rootCache(node, image),
       smallInitrd,
       rootOnNfs: this.#deps.rootArgument(image, "file"),
       node,
       image,
       lineage: directory.lineage(node.groups),
-      template: this.#template("boot", asker.dialect),
+      template: this.#template("boot", client.dialect),
     };
-    const key = `${asker.dialect} ${asker.via} ${asker.family} ${machine.mac} ${machine.name ?? ""}`;
-    return this.#scripts.script(key, source, { text: nonce, placeholder }, () =>
+    const key = `${client.dialect} ${client.via} ${client.family} ${machine.mac} ${machine.name ?? ""}`;
+    return this.#scripts.script(key, source, { text: bootId, placeholder }, () =>
       this.render(
         {
           kind: "boot",
           machine,
           node,
           image,
-          nonce: placeholder,
+          bootId: placeholder,
           cache: source.loaderCache,
           smallInitrd,
           arguments: bootPlans.argumentsOf(machine, node, { image, root }),
         },
-        asker,
+        client,
       ),
     );
   }
@@ -84,7 +84,10 @@ export class ScriptRenderer {
    * Returns GRUB's initial configuration, which runs the machine's boot script in a loop. If `machine` is undefined, GRUB inserts its own
    * MAC address.
    */
-  grubConfig(machine: BootIdentity | undefined, { via, family }: Pick<Asker, "via" | "family">): string {
+  grubConfig(
+    machine: BootIdentity | undefined,
+    { via, family }: Pick<ScriptClient, "via" | "family">,
+  ): string {
     const urls = this.#urls(family);
     const scriptPath = urls.grubScript(via, machine);
     return this.#deps.templates.grub.render("main.grub", { head: urls.base, scriptPath });

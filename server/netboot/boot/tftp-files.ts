@@ -7,8 +7,8 @@ import { type BootIdentity, nodeOfIdentity, subjectOf } from "../../state/model/
 import type { ImageCatalog, ImageVersion } from "../../state/model/image.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { Booting } from "./create.ts";
-import type { Asker } from "./boot-script.ts";
-import { bootOf, type BootOfDeps, type FileRequest, imageOf } from "./boot-of.ts";
+import type { ScriptClient } from "./boot-script.ts";
+import { requireBoot, type FileAccessDeps, type FileRequest, requireImage } from "./file-access.ts";
 import {
   type BootFile,
   familyOf,
@@ -23,7 +23,7 @@ import type { NodeInitrds } from "./node-initrds.ts";
 import type { Overlays } from "./overlays.ts";
 
 export type TftpFilesDeps<File> = Booting &
-  BootOfDeps & {
+  FileAccessDeps & {
     catalog: Pick<ImageCatalog, "find">;
     /** Returns the firmware type in a machine's latest DHCP request. */
     firmwareOf: (machine: BootIdentity) => string | undefined;
@@ -82,8 +82,8 @@ class Files<File> {
     if (pxelinux !== undefined) {
       // Serve U-Boot no PXELINUX configuration, so that it falls back to GRUB. U-Boot cannot load two initrds or wait in the boot queue.
       if (this.#isUboot(pxelinux.machine)) return undefined;
-      const asker: Asker = { dialect: "pxelinux", via: pxelinux.via, family };
-      return this.#fromText(this.#deps.bootScripts.beginBoot(pxelinux.machine, address, asker));
+      const client: ScriptClient = { dialect: "pxelinux", via: pxelinux.via, family };
+      return this.#fromText(this.#deps.bootScripts.beginBoot(pxelinux.machine, address, client));
     }
     if (isStartScript(path))
       return (await this.#ownStartScript(path)) ?? this.#fromText(this.#deps.bootScripts.ipxeStart(family));
@@ -106,7 +106,7 @@ class Files<File> {
     const node = nodeOfIdentity(own.machine, directory);
     // Any client may download a loader, so record the download as a boot step only if it came from the node's address.
     if (node !== undefined && !access.isNode(node, { address, mac: own.machine.mac })) return;
-    if (step !== "loader" && node !== undefined) bootQueue.loaded(node, step);
+    if (step !== "loader" && node !== undefined) bootQueue.downloadFinished(node, step);
     const subject = subjectOf(own.machine.mac, node);
     record({ kind: step, ...subject, atMs: clock.nowMs(), file, bytes, durationMs, via: "tftp" });
   }
@@ -127,16 +127,21 @@ class Files<File> {
   ): Promise<File | undefined> {
     switch (file.kind) {
       case "script": {
-        const asker: Asker = { dialect: file.dialect, via: "tftp", family: familyOf(address), serial };
-        return this.#fromText(this.#deps.bootScripts.beginBoot(machine, address, asker));
+        const client: ScriptClient = {
+          dialect: file.dialect,
+          via: "tftp",
+          family: familyOf(address),
+          serial,
+        };
+        return this.#fromText(this.#deps.bootScripts.beginBoot(machine, address, client));
       }
       case "loader": {
         return await this.#openLoader(machine, file.name);
       }
       case "overlay": {
-        const { node } = this.#begun({ machine, address, file: "overlay" }, file.nonce);
+        const { node } = this.#startDownload({ machine, address, file: "overlay" }, file.bootId);
         return this.#deps.fromBytes(
-          await this.#deps.overlays.forLoader(node, { bootId: file.nonce, address }),
+          await this.#deps.overlays.forLoader(node, { bootId: file.bootId, address }),
         );
       }
       case "image-file": {
@@ -158,19 +163,19 @@ class Files<File> {
     return file;
   }
 
-  #begun(request: FileRequest & { file: BootFile }, nonce: string): ReturnType<typeof bootOf> {
-    const begun = bootOf(this.#deps, request, nonce);
-    this.#deps.bootQueue.begins(begun.node, request.file);
-    return begun;
+  #startDownload(request: FileRequest & { file: BootFile }, bootId: string): ReturnType<typeof requireBoot> {
+    const boot = requireBoot(this.#deps, request, bootId);
+    this.#deps.bootQueue.downloadStarted(boot.node, request.file);
+    return boot;
   }
 
   async #openImageFile(
     machine: BootIdentity,
     address: string,
-    { nonce, file, image: reference }: Extract<OwnPath["file"], { kind: "image-file" }>,
+    { bootId, file, image: reference }: Extract<OwnPath["file"], { kind: "image-file" }>,
   ): Promise<File | undefined> {
-    const { subject, node } = this.#begun({ machine, address, file }, nonce);
-    const image = this.#imageOf(reference, subject, file);
+    const { subject, node } = this.#startDownload({ machine, address, file }, bootId);
+    const image = this.#findImage(reference, subject, file);
     const { bootQueue, openImageFile, initrds } = this.#deps;
     const path = file === "initrd" ? await initrds.pathOf(node, image) : image.kernel;
     const opened = await openImageFile(path, () => bootQueue.progress(node));
@@ -178,9 +183,9 @@ class Files<File> {
     return opened;
   }
 
-  #imageOf(reference: string, subject: Subject, step: "kernel" | "initrd"): ImageVersion {
+  #findImage(reference: string, subject: Subject, step: "kernel" | "initrd"): ImageVersion {
     try {
-      return imageOf(this.#deps.catalog, reference);
+      return requireImage(this.#deps.catalog, reference);
     } catch (error) {
       this.#refuse(subject, step, messageOf(error));
       throw error;

@@ -13,32 +13,32 @@ import { type DeviceAddress, deviceTcpListener } from "../../base/net/device-soc
 
 export type HttpServer = { start: () => Promise<void>; stop: () => Promise<void> };
 
-/** What clients are given time and room for. */
+/** The timeouts of a connection. */
 export type ConnectionLimits = {
-  /** To send a whole request head, from the connection or from its first byte on; a client that says nothing, too. */
+  /** The time to send the headers, from the connection or from the request's first byte. It also applies to a silent client. */
   headersMs: number;
-  /** To send a whole request. */
+  /** The time to send a whole request. */
   requestMs: number;
-  /** Between two requests. */
+  /** The idle time between two requests. */
   keepAliveMs: number;
-  /** How often the first two are looked at. */
-  lookMs: number;
+  /** The interval at which Node checks `headersMs` and `requestMs`. */
+  checkIntervalMs: number;
 };
 
 export const defaultConnectionLimits: ConnectionLimits = {
   headersMs: 20_000,
   requestMs: 60_000,
   keepAliveMs: 10_000,
-  lookMs: 2000,
+  checkIntervalMs: 2000,
 };
 
-/** All that a loader or an agent sends fits many times. */
+/** The size limit for headers from the network. Loaders and agents send far less. */
 const networkHeaderBytes = 16 * 1024;
 
 /** The callers of the local socket are administrators, and a query can list the names of thousands of nodes. */
 export const socketHeaderBytes = 4 * 2 ** 20;
 
-/** Who may use the local socket besides root. */
+/** The group that may use the local socket besides root. */
 const socketGroup = "provision";
 
 /**
@@ -46,15 +46,15 @@ const socketGroup = "provision";
  * connections, which arrive on `lo`.
  */
 export function createDeviceHttpServer(
-  places: readonly DeviceAddress[],
+  addresses: readonly DeviceAddress[],
   app: RequestListener,
   watch: (server: Server) => void,
 ): HttpServer {
-  return serverOf(
-    places.map((place) => () => {
+  return combineServers(
+    addresses.map((address) => () => {
       const server = createBoundedServer(app);
       watch(server);
-      return listening(server, () => server.listen(deviceTcpListener(place)));
+      return listening(server, () => server.listen(deviceTcpListener(address)));
     }),
   );
 }
@@ -70,7 +70,7 @@ export function createBoundedServer(
     headersTimeout: limits.headersMs,
     requestTimeout: limits.requestMs,
     keepAliveTimeout: limits.keepAliveMs,
-    connectionsCheckingInterval: limits.lookMs,
+    connectionsCheckingInterval: limits.checkIntervalMs,
     maxHeaderSize,
     noDelay: true,
   };
@@ -99,11 +99,11 @@ const clientFaults: Readonly<Record<string, readonly [string, string]>> = {
 
 /** Serves on a local socket that only root, and the group `provision` where there is one, may open. */
 export function createSocketHttpServer(path: string, app: RequestListener): HttpServer {
-  const { start, stop } = serverOf([
+  const { start, stop } = combineServers([
     async () => {
       mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
       await removeDeadSocket(path);
-      const mask = process.umask(0o177); // never open to others, not even for a moment
+      const mask = process.umask(0o177); // The socket is never open to other users, not even before chmod.
       try {
         const server = createBoundedServer(app, defaultConnectionLimits, undefined, socketHeaderBytes);
         await listening(server, () => server.listen(path));
@@ -121,7 +121,7 @@ export function createSocketHttpServer(path: string, app: RequestListener): Http
   return { start, stop };
 }
 
-function serverOf(openers: readonly (() => Promise<Server>)[]): HttpServer {
+function combineServers(openers: readonly (() => Promise<Server>)[]): HttpServer {
   const servers: Server[] = [];
   return {
     start: async () => {
@@ -146,7 +146,7 @@ async function close(server: Server): Promise<void> {
   await closed;
 }
 
-/** A head that was killed leaves its socket behind; one that answers is another head's. */
+/** Removes the socket that a killed head left behind. @throws AppError if another head is listening on it */
 async function removeDeadSocket(path: string): Promise<void> {
   refuseObstacles(obstaclesToSocket(path));
   const alive = await new Promise<boolean>((resolve) => {

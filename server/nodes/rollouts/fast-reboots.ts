@@ -65,7 +65,7 @@ export class FastRebootUseCases {
     if (boot.kind === "queued") return { kind: "later" };
     const atMs = this.#clock.nowMs();
     const previousImage = order.kexec?.previousImage ?? tracker.bootFactsOf(node).image ?? "";
-    const kexec = { atMs: sequenceOf(boot.nonce), startedAtMs: atMs, previousImage };
+    const kexec = { atMs: sequenceOf(boot.bootId), startedAtMs: atMs, previousImage };
     // The order is stored first. From then on, the reports of the running system cannot mark the new boot as up.
     if (!(await this.#amend(node, { kexec }))) return { kind: "later" };
     this.absorbReport(node);

@@ -140,7 +140,7 @@ export class NodeHealth {
   #isHeldUp(node: ClusterNode, phase: Phase): boolean {
     const { jobRules, bootQueue } = this.#deps;
     if (phase === "up") return jobRules.of(node.id).rebooting !== undefined;
-    if (phase === "down" || bootQueue.placeOf(node) !== undefined) return true;
+    if (phase === "down" || bootQueue.position(node) !== undefined) return true;
     return stepIndex(phase) >= stepIndex("overlay") && bootQueue.isLoading(node);
   }
 

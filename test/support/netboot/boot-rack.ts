@@ -9,7 +9,7 @@ import { AddressBook } from "../../../server/netboot/boot/address-book.ts";
 import {
   Admission,
   type AdmissionLimits,
-  defaultTurnLimits,
+  defaultAdmissionLimits,
 } from "../../../server/netboot/boot/admission.ts";
 import { createBooting } from "../../../server/netboot/boot/create.ts";
 import { bootUrls } from "../../../server/netboot/boot/boot-urls.ts";
@@ -216,7 +216,7 @@ export async function openBootRack(
       pxelinux: createTemplates(pxelinuxTemplates),
     },
     record: tracker.record,
-    admission: new Admission({ ...defaultTurnLimits, machines: 64, ...options.turns }),
+    admission: new Admission({ ...defaultAdmissionLimits, machines: 64, ...options.turns }),
     elapsedMs: options.elapsedMs ?? (() => performance.now()),
     image: "debian-13",
     kernelArguments: ["site=1"],

@@ -1,8 +1,8 @@
 import { statSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Booting } from "../../boot/create.ts";
-import { bootOf, type BootOfDeps, imageOf, nodeOf } from "../../boot/boot-of.ts";
-import type { Asker } from "../../boot/boot-script.ts";
+import { requireBoot, type FileAccessDeps, requireImage, requireNode } from "../../boot/file-access.ts";
+import type { ScriptClient } from "../../boot/boot-script.ts";
 import { type Dialect, type OneTimePath, readIdentity, splitSerial } from "../../boot/boot-urls.ts";
 import type { NodeInitrds } from "../../boot/node-initrds.ts";
 import type { Overlays } from "../../boot/overlays.ts";
@@ -20,11 +20,11 @@ import { type FileSending, sendBytes, sendFile, sendText } from "./boot-response
 import { type BootTarget, readBootTarget } from "./boot-target.ts";
 import { type CacheOriginDeps, sendToCache } from "./cache-origin.ts";
 import type { FileCache } from "./file-cache.ts";
-import { memoryFile } from "./open-file.ts";
+import { memoryFile, type OpenFile } from "./open-file.ts";
 import type { ScriptBatch } from "./script-batch.ts";
 import type { Transfers } from "./transfers.ts";
 
-export type BootHandlerDeps = BootOfDeps &
+export type BootHandlerDeps = FileAccessDeps &
   Booting & {
     catalog: Pick<ImageCatalog, "find">;
     caches: CacheOriginDeps["caches"] & { configured: (node: ClusterNode) => RackCache | undefined };
@@ -36,9 +36,9 @@ export type BootHandlerDeps = BootOfDeps &
     files: FileCache;
     scripts: ScriptBatch;
     transfers: Transfers;
-    /** True for a connection beyond those that are served. */
+    /** Returns true if the request's connection is over the connection limit. */
     isExcess: (request: IncomingMessage) => boolean;
-    /** The response to such a request. It names the limit. */
+    /** The body of the response to such a request. It names the limit. */
     excessText: string;
     overlays: Pick<Overlays, "forLoader">;
     initrds: Pick<NodeInitrds, "pathOf" | "pathById" | "cached">;
@@ -49,19 +49,21 @@ export type BootHandler = (request: IncomingMessage, response: ServerResponse) =
 
 type Step = "loader" | "kernel" | "initrd" | "overlay" | "image";
 
-/** A request as the routes see it. */
 type Exchange = { request: IncomingMessage; response: ServerResponse };
+
+type Target<Kind> = Extract<BootTarget, { kind: Kind }>;
 
 /**
  * Serves the files that firmware and loaders fetch. It bypasses Express, which would cost more than the responses do.
- * A machine is identified by the path. Except for loaders, its source address must be the node's:
+ * The path identifies the machine. Except for loaders, the source address must be the node's. A boot requests the
+ * loader, the script, the kernel, the initrd and the overlay, in that order:
  *
  *     /boot/MACHINE/loader/FILE             a boot loader, for UEFI HTTP Boot
- *     /boot/MACHINE/script.{ipxe,grub}      begins a boot
- *     /grub/grub.cfg                        what a GRUB looks for, there and beside its loader
- *     /boot/MACHINE/NUMBER/overlay
- *     /boot/MACHINE/NUMBER/IMAGE/VERSION/{kernel,initrd}
- *     /boot/MACHINE/NUMBER/IMAGE/VERSION/overlay    after a kernel and an initrd from a rack cache
+ *     /boot/MACHINE/script.{ipxe,grub}      the boot script, which starts a boot
+ *     /grub/grub.cfg                        GRUB's first configuration; also beside its loader
+ *     /boot/MACHINE/BOOT_ID/overlay
+ *     /boot/MACHINE/BOOT_ID/IMAGE/VERSION/{kernel,initrd}
+ *     /boot/MACHINE/BOOT_ID/IMAGE/VERSION/overlay   the overlay, if a rack cache sent kernel and initrd
  *     /boot/MACHINE/IMAGE/VERSION/root.squashfs
  *     /boot/MACHINE/once/ID/FILE            the files of a one-time boot
  *     /boot/once/ID/answer
@@ -73,47 +75,45 @@ export function bootHandler(deps: BootHandlerDeps): BootHandler {
     if (target === undefined) return false;
     const exchange = { request, response };
     try {
-      const answering = answer(deps, exchange, target);
-      answering?.catch((error: unknown) => fail(deps, exchange, error));
+      const pending = serve(deps, exchange, target);
+      if (pending instanceof Promise) pending.catch((error: unknown) => sendError(deps, exchange, error));
     } catch (error) {
-      fail(deps, exchange, error);
+      sendError(deps, exchange, error);
     }
     return true;
   };
 }
 
-function answer(deps: BootHandlerDeps, exchange: Exchange, target: BootTarget): Promise<void> | undefined {
+/** Checks a request, and calls the handler for its target. It is not `async`, so that a script costs no promise. */
+function serve(deps: BootHandlerDeps, exchange: Exchange, target: BootTarget): Promise<void> | void {
   const { request, response } = exchange;
-  const { method } = request;
-  if (method !== "GET" && method !== "HEAD") {
-    sendText(response, 405, "only GET and HEAD are allowed\n", ["allow", "GET, HEAD", "connection", "close"]);
-    return undefined;
+  if (request.method !== "GET" && request.method !== "HEAD") {
+    const headers = ["allow", "GET, HEAD", "connection", "close"];
+    return sendText(response, 405, "only GET and HEAD are allowed\n", headers);
   }
-  if (hasBody(request)) {
-    sendText(response, 413, "the request must not have a body\n", ["connection", "close"]);
-    return undefined;
-  }
-  if (deps.isExcess(request)) {
-    putOff(deps, exchange, target);
-    return undefined;
-  }
+  if (hasBody(request))
+    return sendText(response, 413, "the request must not have a body\n", ["connection", "close"]);
+  if (deps.isExcess(request)) return sendRetryLater(deps, exchange, target);
+
   switch (target.kind) {
-    case "script": {
-      sendScript(deps, exchange, target);
-      return undefined;
-    }
-    case "grub-config": {
-      sendText(response, 200, deps.bootScripts.grubConfig(target.machine, askerOf(request, "grub")));
-      return undefined;
-    }
     case "loader": {
       return sendLoader(deps, exchange, target);
     }
-    case "overlay": {
-      return sendOverlay(deps, exchange, target);
+    case "grub-config": {
+      return sendText(
+        response,
+        200,
+        deps.bootScripts.grubConfig(target.machine, scriptClient(request, "grub")),
+      );
+    }
+    case "script": {
+      return sendScript(deps, exchange, target);
     }
     case "image-file": {
       return sendImageFile(deps, exchange, target);
+    }
+    case "overlay": {
+      return sendOverlay(deps, exchange, target);
     }
     case "one-time": {
       return sendOneTimeFile(deps, exchange, target.path);
@@ -127,89 +127,61 @@ function answer(deps: BootHandlerDeps, exchange: Exchange, target: BootTarget): 
         `invalid path ${request.url}: "%" must be followed by two hexadecimal digits`,
       );
     }
-    default: {
+    case "nothing": {
       throw new AppError("not-found", `${request.url} not found`);
     }
   }
-}
-
-function sendScript(
-  deps: BootHandlerDeps,
-  exchange: Exchange,
-  target: Extract<BootTarget, { kind: "script" }>,
-): void {
-  const { request, response } = exchange;
-  const { bootScripts, scripts } = deps;
-  const machine = machineOf(target.machine);
-  const asker = askerOf(request, target.dialect);
-  const address = clientAddress(request);
-  scripts.add({
-    response,
-    render: () =>
-      request.method === "HEAD"
-        ? bootScripts.peek(machine, asker)
-        : bootScripts.beginBoot(machine, address, asker),
-    onError: (error) => fail(deps, exchange, error),
-  });
 }
 
 /**
  * Handles a request over the connection limit. An error would drop a loader to its shell, so a script request gets a
  * script that waits and retries.
  */
-function putOff(deps: BootHandlerDeps, { request, response }: Exchange, target: BootTarget): void {
-  if (target.kind === "script") {
-    sendText(
-      response,
-      200,
-      deps.bootScripts.putOff(machineOf(target.machine), askerOf(request, target.dialect)),
-      ["connection", "close"],
-    );
-    return;
-  }
-  const headers = ["retry-after", "5", "connection", "close"];
-  sendText(response, 503, `${deps.excessText}\n`, headers);
+function sendRetryLater(deps: BootHandlerDeps, { request, response }: Exchange, target: BootTarget): void {
+  if (target.kind !== "script")
+    return sendText(response, 503, `${deps.excessText}\n`, ["retry-after", "5", "connection", "close"]);
+  const machine = parseMachine(target.machine);
+  const script = deps.bootScripts.retryScript(machine, scriptClient(request, target.dialect));
+  sendText(response, 200, script, ["connection", "close"]);
 }
 
 async function sendLoader(
   deps: BootHandlerDeps,
-  { request, response }: Exchange,
-  target: { machine: string; file: string },
+  exchange: Exchange,
+  target: Target<"loader">,
 ): Promise<void> {
+  const { request, response } = exchange;
   const { file } = target;
-  const machine = machineOf(target.machine);
-  if (file === ipxeStartScript) return await sendStartScript(deps, { request, response });
+  const machine = parseMachine(target.machine);
+  if (file === ipxeStartScript) return await sendStartScript(deps, exchange);
   const node = nodeOfIdentity(machine, deps.directory);
   const subject = subjectOf(machine.mac, node);
   // Loaders are public, but a download by another client is not a step of the node's boot.
-  const isOwn =
+  const isBootStep =
     node === undefined || deps.access.isNode(node, { address: clientAddress(request), mac: machine.mac });
   if (!loaderFiles().includes(file)) throw new AppError("not-found", `unknown boot loader ${file}`);
-  const sending = sendingOf(deps, subject, "loader", file);
+
+  const sending = recordWhenSent(deps, subject, "loader", file);
+  if (!isBootStep) sending.onSent = recordNothing;
   const opened = await openLoader(deps, file).catch((error: unknown) => {
-    throw missing(deps, subject, "loader", `the boot loader ${file} ${faultOf(error)}`);
+    throw missingFileError(deps, subject, "loader", `the boot loader ${file} ${faultOf(error)}`);
   });
-  sendFile(request, response, opened, isOwn ? sending : { ...sending, onSent: () => undefined });
+  sendFile(request, response, opened, sending);
 }
 
-/** Sends the administrator's `autoexec.ipxe`, or else the head's. */
+/** Sends the administrator's `autoexec.ipxe` if there is one, and otherwise the built-in script. */
 async function sendStartScript(deps: BootHandlerDeps, { request, response }: Exchange): Promise<void> {
-  const own = await openLoader(deps, ipxeStartScript).catch((error: unknown) => {
+  const { bootScripts, transfers, clock } = deps;
+  const custom = await openLoader(deps, ipxeStartScript).catch((error: unknown) => {
     if (errnoOf(error) !== "ENOENT") throw error;
   });
-  if (own === undefined) sendText(response, 200, deps.bootScripts.ipxeStart(askerOf(request, "ipxe").family));
-  else
-    sendFile(request, response, own, {
-      transfers: deps.transfers,
-      nowMs: deps.clock.nowMs(),
-      onSent: () => undefined,
-    });
+  if (custom === undefined)
+    return sendText(response, 200, bootScripts.ipxeStart(scriptClient(request, "ipxe").family));
+  sendFile(request, response, custom, { transfers, nowMs: clock.nowMs(), onSent: recordNothing });
 }
 
-async function openLoader(
-  { files, loaderPlaces }: BootHandlerDeps,
-  file: string,
-): ReturnType<BootHandlerDeps["files"]["open"]> {
+/** Opens a loader in the first directory that has it. */
+async function openLoader({ files, loaderPlaces }: BootHandlerDeps, file: string): Promise<OpenFile> {
   const paths = placesOfLoader(file, loaderPlaces(file)).map((place) => `${place.directory}/${place.file}`);
   for (const path of paths.slice(0, -1)) {
     try {
@@ -221,42 +193,89 @@ async function openLoader(
   return await files.open(paths.at(-1) ?? "");
 }
 
+/** Sends the boot script. A GET request starts a boot, and a HEAD request changes nothing. */
+function sendScript(deps: BootHandlerDeps, exchange: Exchange, target: Target<"script">): void {
+  const { request, response } = exchange;
+  const { bootScripts, scripts } = deps;
+  const machine = parseMachine(target.machine);
+  const client = scriptClient(request, target.dialect);
+  const address = clientAddress(request);
+  scripts.add({
+    response,
+    render: () =>
+      request.method === "HEAD"
+        ? bootScripts.peek(machine, client)
+        : bootScripts.beginBoot(machine, address, client),
+    onError: (error) => sendError(deps, exchange, error),
+  });
+}
+
+/** Sends the kernel, the initrd or the root file of an image version. */
 async function sendImageFile(
   deps: BootHandlerDeps,
   { request, response }: Exchange,
-  target: Extract<BootTarget, { kind: "image-file" }>,
+  target: Target<"image-file">,
 ): Promise<void> {
-  const asked = { machine: machineOf(target.machine), address: clientAddress(request), file: target.file };
+  const { bootPlans, bootQueue, initrds, transfers } = deps;
+  const { bootId, file: step } = target;
+  const fileRequest = { machine: parseMachine(target.machine), address: clientAddress(request), file: step };
   const { subject, node } =
-    target.nonce === undefined ? nodeOf(deps, asked) : bootOf(deps, asked, target.nonce);
-  const step = target.file;
-  const image = storedImage(deps, subject, target);
-  const stored = step === "image" ? (image.squashfs ?? image.root) : image[step];
-  const file = step === "initrd" ? await deps.initrds.pathOf(node, image) : stored;
-  const { bootPlans, bootQueue } = deps;
+    bootId === undefined ? requireNode(deps, fileRequest) : requireBoot(deps, fileRequest, bootId);
+
+  const image = findImage(deps, subject, step, target.image);
+  const path = step === "initrd" ? await initrds.pathOf(node, image) : storedPath(image, step);
+
+  // A running node fetches a root file for a later boot. That records no event and takes no download slot.
   const isPrefetch = step === "image" && bootPlans.hasStarted(node);
-  if (isPrefetch && !deps.transfers.admitPrefetch(response)) {
-    sendText(response, 503, "other nodes are downloading root files\n", ["retry-after", "5"]);
-    return;
-  }
-  const sending = sendingOf(deps, subject, step, target.image);
-  const opened = await deps.files.open(file).catch((error: unknown) => {
-    throw missing(deps, subject, step, `${file} ${faultOf(error)}`);
+  if (isPrefetch && !transfers.admitPrefetch(response))
+    return sendText(response, 503, "other nodes are downloading root files\n", ["retry-after", "5"]);
+
+  const sending = recordWhenSent(deps, subject, step, target.image);
+  const opened = await deps.files.open(path).catch((error: unknown) => {
+    throw missingFileError(deps, subject, step, `${path} ${faultOf(error)}`);
   });
-  if (isPrefetch) {
-    // This download is no step of a boot, so it records no event and takes no download slot.
-    sendFile(request, response, opened, { ...sending, onSent: () => undefined });
-    return;
+  if (isPrefetch) return sendFile(request, response, opened, { ...sending, onSent: recordNothing });
+  if (request.method === "GET") bootQueue.downloadStarted(node, step);
+  sendFile(request, response, opened, reportToQueue(bootQueue, node, step, sending));
+}
+
+function storedPath(image: ImageVersion, file: "kernel" | "image"): string {
+  return file === "kernel" ? image.kernel : (image.squashfs ?? image.root);
+}
+
+async function sendOverlay(
+  deps: BootHandlerDeps,
+  { request, response }: Exchange,
+  target: Target<"overlay">,
+): Promise<void> {
+  const { bootId, cached } = target;
+  const machine = parseMachine(target.machine);
+  const address = clientAddress(request);
+  const { subject, node } = requireBoot(deps, { machine, address, file: "overlay" }, bootId);
+  if (cached !== undefined && request.method === "GET") recordCacheDownloads(deps, subject, node, cached);
+
+  const sending = recordWhenSent(deps, subject, "overlay", "overlay");
+  const bearer = request.headers.authorization?.replace(/^Bearer /, "");
+  const archive = await deps.overlays.forLoader(node, { bootId, address, bearer });
+  sendBytes(request, response, memoryFile(archive), reportToQueue(deps.bootQueue, node, "overlay", sending));
+}
+
+/** Records the downloads from a rack cache, which the head does not see. They determine which image version the node runs. */
+function recordCacheDownloads(
+  deps: BootHandlerDeps,
+  subject: Subject,
+  node: ClusterNode,
+  reference: string,
+): void {
+  const image = findImage(deps, subject, "kernel", reference);
+  const cache = deps.caches.configured(node);
+  if (cache === undefined) throw new AppError("not-found", "the network of this node has no cache");
+  for (const kind of ["kernel", "initrd"] as const) {
+    const small = kind === "initrd" ? deps.initrds.cached(node) : undefined;
+    const bytes = small?.bytes ?? statSync(image[kind]).size;
+    const transfer = { file: reference, bytes, durationMs: 0, via: "http", cache: cacheName(cache) } as const;
+    deps.record({ kind, ...subject, atMs: deps.clock.nowMs(), ...transfer });
   }
-  if (request.method === "GET") bootQueue.begins(node, step);
-  sendFile(request, response, opened, {
-    ...sending,
-    onProgress: () => bootQueue.progress(node),
-    onSent: (bytes) => {
-      sending.onSent(bytes);
-      bootQueue.loaded(node, step);
-    },
-  });
 }
 
 async function sendOneTimeFile(
@@ -272,93 +291,62 @@ async function sendOneTimeFile(
   sendFile(request, response, opened, { ...file, transfers, nowMs: clock.nowMs() });
 }
 
-function storedImage(
-  deps: BootHandlerDeps,
-  subject: Subject,
-  { image, file }: Pick<Extract<BootTarget, { kind: "image-file" }>, "image" | "file">,
-): ImageVersion {
+/** Returns an image version. If it has been removed, records that the step was refused, and throws. */
+function findImage(deps: BootHandlerDeps, subject: Subject, step: Step, reference: string): ImageVersion {
   try {
-    return imageOf(deps.catalog, image);
+    return requireImage(deps.catalog, reference);
   } catch (error) {
-    deps.record({
-      kind: "refused",
-      ...subject,
-      atMs: deps.clock.nowMs(),
-      step: file,
-      message: messageOf(error),
-    });
+    deps.record({ kind: "refused", ...subject, atMs: deps.clock.nowMs(), step, message: messageOf(error) });
     throw error;
   }
 }
 
-async function sendOverlay(
-  deps: BootHandlerDeps,
-  { request, response }: Exchange,
-  target: Extract<BootTarget, { kind: "overlay" }>,
-): Promise<void> {
-  const { bootQueue } = deps;
-  const { nonce } = target;
-  const address = clientAddress(request);
-  const { subject, node } = bootOf(
-    deps,
-    { machine: machineOf(target.machine), address, file: "overlay" },
-    nonce,
-  );
-  if (target.cached !== undefined && request.method === "GET")
-    recordCached(deps, subject, node, target.cached);
-  const sending = sendingOf(deps, subject, "overlay", "overlay");
-  const bearer = request.headers.authorization?.replace(/^Bearer /, "");
-  const archive = await deps.overlays.forLoader(node, { bootId: nonce, address, bearer });
-  const onProgress = (): void => bootQueue.progress(node);
-  const onSent = (bytes: number): void => {
-    sending.onSent(bytes);
-    bootQueue.loaded(node, "overlay");
-  };
-  sendBytes(request, response, memoryFile(archive), { ...sending, onProgress, onSent });
-}
-
-/** Records the downloads from a rack cache, which the head does not see. They determine which image version the node runs. */
-function recordCached(deps: BootHandlerDeps, subject: Subject, node: ClusterNode, reference: string): void {
-  const image = storedImage(deps, subject, { image: reference, file: "kernel" });
-  const cache = deps.caches.configured(node);
-  if (cache === undefined) throw new AppError("not-found", "the network of this node has no cache");
-  for (const kind of ["kernel", "initrd"] as const) {
-    const small = kind === "initrd" ? deps.initrds.cached(node) : undefined;
-    const bytes = small?.bytes ?? statSync(image[kind]).size;
-    const transfer = { file: reference, bytes, durationMs: 0, via: "http", cache: cacheName(cache) } as const;
-    deps.record({ kind, ...subject, atMs: deps.clock.nowMs(), ...transfer });
-  }
-}
-
-/** Records a transfer once all of it has gone out. A HEAD, a part and a broken connection are none. */
-function sendingOf(deps: BootHandlerDeps, subject: Subject, step: Step, file: string): FileSending {
+/**
+ * Returns the options for sending a file, which record the boot step when the download is complete. A HEAD request, a
+ * range that is not the rest of the file, and a broken connection record nothing.
+ */
+function recordWhenSent(deps: BootHandlerDeps, subject: Subject, step: Step, file: string): FileSending {
+  const { transfers, clock } = deps;
   const startedMs = performance.now();
   return {
-    transfers: deps.transfers,
-    nowMs: deps.clock.nowMs(),
+    transfers,
+    nowMs: clock.nowMs(),
     onSent: (bytes) => {
       const durationMs = Math.round(performance.now() - startedMs);
-      deps.record({
-        kind: step,
-        ...subject,
-        atMs: deps.clock.nowMs(),
-        file,
-        bytes,
-        durationMs,
-        via: "http",
-      });
+      deps.record({ kind: step, ...subject, atMs: clock.nowMs(), file, bytes, durationMs, via: "http" });
     },
   };
 }
 
-function missing(deps: BootHandlerDeps, subject: Subject, step: Step, message: string): AppError {
+function recordNothing(): void {}
+
+/** Extends the options for sending a file, so that the boot queue follows the download and can release its slot. */
+function reportToQueue(
+  bootQueue: Booting["bootQueue"],
+  node: ClusterNode,
+  step: Exclude<Step, "loader">,
+  sending: FileSending,
+): FileSending {
+  return {
+    ...sending,
+    onProgress: () => bootQueue.progress(node),
+    onSent: (bytes) => {
+      sending.onSent(bytes);
+      bootQueue.downloadFinished(node, step);
+    },
+  };
+}
+
+/** Records that a step was refused because its file cannot be opened, and returns the error for the client. */
+function missingFileError(deps: BootHandlerDeps, subject: Subject, step: Step, message: string): AppError {
   deps.record({ kind: "refused", ...subject, atMs: deps.clock.nowMs(), step, message });
   return new AppError("not-found", message, { hint: "provision doctor" });
 }
 
-/** Plain text, which firmware and loaders may show. */
-function fail(deps: BootHandlerDeps, { request, response }: Exchange, error: unknown): void {
-  if (!(error instanceof AppError)) {
+/** Sends an error as plain text, because firmware and loaders may show it on the console. */
+function sendError(deps: BootHandlerDeps, { request, response }: Exchange, error: unknown): void {
+  const isExpected = error instanceof AppError;
+  if (!isExpected) {
     const stack = error instanceof Error ? error.stack : String(error);
     deps.log.error({ error: stack, path: request.url }, "request failed");
   }
@@ -366,39 +354,37 @@ function fail(deps: BootHandlerDeps, { request, response }: Exchange, error: unk
     response.destroy();
     return;
   }
-  const status = error instanceof AppError ? httpStatusOf[error.code] : 500;
-  const text = error instanceof AppError ? error.message : `internal error: ${messageOf(error)}`;
-  const hint = error instanceof AppError && error.hint !== undefined ? ` (on the head: ${error.hint})` : "";
-  sendText(response, status, `${text}${hint}\n`);
+  if (!isExpected) return sendText(response, 500, `internal error: ${messageOf(error)}\n`);
+  const hint = error.hint === undefined ? "" : ` (on the head: ${error.hint})`;
+  sendText(response, httpStatusOf[error.code], `${error.message}${hint}\n`);
 }
 
-/** Of IPv6 the head has a listener of its own: its connections' addresses are no IPv4 addresses in disguise. */
-function askerOf({ socket, url = "" }: IncomingMessage, dialect: Dialect): Asker {
-  return {
-    dialect,
-    via: "http",
-    family: socket.localFamily === "IPv6" ? "ipv6" : "ipv4",
-    serial: splitSerial(url).serial,
-  };
+/** Describes the loader that sent a request. */
+function scriptClient({ socket, url = "" }: IncomingMessage, dialect: Dialect): ScriptClient {
+  // The head has a separate listener for IPv6, so an IPv6 socket never carries an IPv4-mapped address.
+  const family = socket.localFamily === "IPv6" ? "ipv6" : "ipv4";
+  return { dialect, via: "http", family, serial: splitSerial(url).serial };
 }
 
-/** `request.headers` is made only when asked for, and a script needs nothing else of it. */
+/** Reads `rawHeaders`, because Node builds `request.headers` on first use, and a script request does not need it. */
 function hasBody({ rawHeaders }: IncomingMessage): boolean {
   return rawHeaders.some((name, at) => {
-    if (at % 2 === 1 || (name.length !== 14 && name.length !== 17)) return false;
+    const isName = at % 2 === 0;
+    const mayMatch = name.length === "content-length".length || name.length === "transfer-encoding".length;
+    if (!isName || !mayMatch) return false;
     const lower = name.toLowerCase();
     return lower === "transfer-encoding" || (lower === "content-length" && Number(rawHeaders[at + 1]) > 0);
   });
 }
 
-/** Who asks, by the path. @throws AppError "invalid" for what is no MAC address */
-function machineOf(segment: string): BootIdentity {
+/** Parses the path segment that names the machine. @throws AppError "invalid" if it is not a MAC address */
+function parseMachine(segment: string): BootIdentity {
   const machine = readIdentity(segment);
   if (machine === undefined) throw new AppError("invalid", `${JSON.stringify(segment)} is not a MAC address`);
   return machine;
 }
 
-/** What is said of a file that could not be opened. */
+/** Returns the end of a sentence about a file that could not be opened, such as "is missing". */
 function faultOf(error: unknown): string {
   const errno = errnoOf(error);
   return errno === "ENOENT" ? "is missing" : `cannot be read (${errno ?? messageOf(error)})`;

@@ -1,15 +1,13 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { defaultTurnLimits } from "../../boot/admission.ts";
+import { defaultAdmissionLimits } from "../../boot/admission.ts";
 import type { OpenFile } from "./open-file.ts";
 import { isSettled, type Representation, select } from "./selection.ts";
 import type { Transfers } from "./transfers.ts";
 
-/**
- * Answers to machines, written with as little between as Node allows. Lengths are exact always: firmware reads no chunked
- * encoding, and shows a progress that it makes of them.
- */
+// These functions use node:http directly, for speed. Every response has a Content-Length, because firmware cannot read
+// chunked encoding, and uses the length to show its progress.
 
-/** A short text, for a loader to run or a person at a console to read. */
+/** Sends a short text: a script for a loader, or a message for its console. */
 export function sendText(
   response: ServerResponse,
   status: number,
@@ -26,7 +24,7 @@ export function sendText(
     "no-store",
     ...headers,
   ]);
-  // A HEAD's answer takes no body: node:http leaves it out. Plain ASCII goes out without being encoded.
+  // node:http omits the body for a HEAD request. ASCII text is written as latin1, which needs no conversion.
   response.end(text, bytes === text.length ? "latin1" : "utf8");
 }
 
@@ -35,13 +33,13 @@ export type FileSending = {
   nowMs: number;
   /** Replaces the ETag of the file. */
   etag?: string;
-  /** A piece has been taken. */
+  /** Called whenever the socket has accepted a chunk. */
   onProgress?: () => void;
-  /** All of it has gone out, or what was missing of it: `bytes` of them. */
+  /** Called when the whole file, or the rest of a resumed download, has been sent. `bytes` is the size of the body. */
   onSent: (bytes: number) => void;
 };
 
-/** A file by GET or HEAD: conditions, ranges, or the whole (RFC 9110 sections 13 and 14). Closes it. */
+/** Responds to a GET or HEAD request for a file, with preconditions and ranges (RFC 9110 sections 13 and 14). Closes the file. */
 export function sendFile(
   request: IncomingMessage,
   response: ServerResponse,
@@ -52,46 +50,47 @@ export function sendFile(
   const { sizeBytes, modifiedAtMs } = file;
   const representation = { sizeBytes, modifiedAtMs, etag: sending.etag ?? file.etag };
   const selection = select(method, request.headers, representation, sending.nowMs);
-  const validators = validatorsOf(representation, sending.nowMs);
-  if (selection.status === 200 || selection.status === 206) {
-    const { status, from, to } = selection;
-    const range = status === 206 ? ["Content-Range", `bytes ${from}-${to - 1}/${file.sizeBytes}`] : [];
-    writeFileHead(response, status, to - from, [...validators, ...range]);
-    if (method === "GET") {
-      // A download that was broken off and goes on where it was ends here as well: it asked for all the rest.
-      const ends = status === 200 || (from > 0 && /-\s*$/.test(request.headers.range ?? ""));
-      if (ends) response.once("finish", () => sending.onSent(to - from));
-      if (to > from) {
-        const { onProgress } = sending;
-        sending.transfers.send(response, file, {
-          from,
-          to,
-          ...(onProgress === undefined ? {} : { onProgress }),
-        });
-        return;
-      }
-    }
-    response.end();
-  } else if (selection.status === 304) {
-    response.writeHead(304, validators);
-    response.end();
-  } else if (selection.status === 416) {
-    const said = `the requested range is outside the file, which has ${file.sizeBytes} bytes\n`;
-    sendText(response, 416, said, ["Content-Range", `bytes */${file.sizeBytes}`]);
-  } else {
-    sendText(
-      response,
-      412,
-      "the file has changed since the requested version; download it again in full\n",
-      validators,
-    );
+  const validators = validatorHeaders(representation, sending.nowMs);
+  if (selection.status !== 200 && selection.status !== 206) {
+    sendWithoutContent(response, selection.status, sizeBytes, validators);
+    return file.close();
   }
+
+  const { status, from, to } = selection;
+  const range = status === 206 ? ["Content-Range", `bytes ${from}-${to - 1}/${sizeBytes}`] : [];
+  writeFileHead(response, status, to - from, [...validators, ...range]);
+  // A resumed download, which requests the rest of the file with `bytes=N-`, also completes it.
+  const completesFile = status === 200 || (from > 0 && /-\s*$/.test(request.headers.range ?? ""));
+  if (method === "GET" && completesFile) response.once("finish", () => sending.onSent(to - from));
+
+  const hasBody = method === "GET" && to > from;
+  if (hasBody) return sending.transfers.send(response, file, { from, to, onProgress: sending.onProgress });
+  response.end();
   file.close();
 }
 
+/** Sends 304 Not Modified, 412 Precondition Failed or 416 Range Not Satisfiable. */
+function sendWithoutContent(
+  response: ServerResponse,
+  status: number,
+  sizeBytes: number,
+  validators: string[],
+): void {
+  if (status === 304) {
+    response.writeHead(304, validators);
+    response.end();
+  } else if (status === 416) {
+    const text = `the requested range is outside the file, which has ${sizeBytes} bytes\n`;
+    sendText(response, 416, text, ["Content-Range", `bytes */${sizeBytes}`]);
+  } else {
+    const text = "the file has changed since the requested version; download it again in full\n";
+    sendText(response, 412, text, validators);
+  }
+}
+
 /**
- * What is made for this request alone: it has no version, and no range of it means anything. It may be left waiting for as
- * long as a machine's turn lasts: GRUB opens the initrd and the overlay together, and reads this one after all of the other.
+ * Sends content that was generated for this request, so it has no validators and supports no ranges. The client may stall
+ * for as long as a download slot lasts, because GRUB opens the initrd and the overlay together, and reads the overlay last.
  */
 export function sendBytes(
   request: IncomingMessage,
@@ -109,8 +108,8 @@ export function sendBytes(
   transfers.send(response, file, {
     from: 0,
     to: bytes,
-    patienceMs: defaultTurnLimits.turnMs,
-    ...(onProgress === undefined ? {} : { onProgress }),
+    patienceMs: defaultAdmissionLimits.slotMs,
+    onProgress,
   });
 }
 
@@ -118,19 +117,19 @@ function writeFileHead(
   response: ServerResponse,
   status: number,
   bytes: number,
-  more: readonly string[],
+  headers: readonly string[],
 ): void {
   response.writeHead(status, [
     "Content-Type",
     "application/octet-stream",
     "Content-Length",
     String(bytes),
-    ...more,
+    ...headers,
   ]);
 }
 
-function validatorsOf(given: Representation, nowMs: number): string[] {
-  const date = new Date(given.modifiedAtMs).toUTCString();
-  const modified = isSettled(given, nowMs) ? ["Last-Modified", date] : [];
-  return ["Accept-Ranges", "bytes", "ETag", given.etag, ...modified];
+function validatorHeaders(representation: Representation, nowMs: number): string[] {
+  const date = new Date(representation.modifiedAtMs).toUTCString();
+  const modified = isSettled(representation, nowMs) ? ["Last-Modified", date] : [];
+  return ["Accept-Ranges", "bytes", "ETag", representation.etag, ...modified];
 }

@@ -7,31 +7,31 @@ import {
 } from "../../boot/boot-urls.ts";
 import type { BootIdentity } from "../../../state/model/boot-identity.ts";
 
-/** What a request below `/boot/`, or for GRUB's `/grub/grub.cfg`, is for. The machine's segment is read by boot/boot-urls.ts. */
+/** The resource that a boot request names. A `machine` of type string is a path segment, which `readIdentity` parses. */
 export type BootTarget =
   | { kind: "script"; machine: string; dialect: Dialect }
-  /** What a GRUB looks for that has just started; `machine` undefined: it has to put in its own port. */
+  /** The first configuration that GRUB requests. If `machine` is undefined, GRUB must insert its own MAC address. */
   | { kind: "grub-config"; machine: BootIdentity | undefined }
   | { kind: "loader"; machine: string; file: string }
   /** `cached` is the version (`name@version`) whose kernel and initrd the loader has from a rack cache. */
-  | { kind: "overlay"; machine: string; nonce: string; cached?: string }
+  | { kind: "overlay"; machine: string; bootId: string; cached?: string }
   /** A request of a rack cache, below `/images/`. */
   | { kind: "for-cache"; path: string }
-  /** `image`: `name@version`, for the image store to read. */
-  | { kind: "image-file"; machine: string; nonce: string; image: string; file: "kernel" | "initrd" }
-  /** The root for a machine's memory: of no boot. */
-  | { kind: "image-file"; machine: string; nonce?: undefined; image: string; file: "image" }
+  /** `image` has the form `name@version`. It is not validated here. */
+  | { kind: "image-file"; machine: string; bootId: string; image: string; file: "kernel" | "initrd" }
+  /** The root file of an image. Its path has no boot ID. */
+  | { kind: "image-file"; machine: string; bootId?: undefined; image: string; file: "image" }
   | { kind: "one-time"; path: OneTimePath }
   | { kind: "nothing" }
   | { kind: "malformed" };
 
 /**
- * Reads a request target (RFC 9112 section 3.2); undefined when it is none below `/boot/`. A path is taken as it is meant,
- * never redirected, which firmware does not follow: doubled slashes count once, a query is passed over, `%41` is `A`.
- * A segment never leads anywhere: `..` is a name like any other, and nothing has it.
+ * Parses a request target (RFC 9112 section 3.2). Returns undefined if the path belongs to another handler. Firmware does
+ * not follow redirects, so the path is normalized instead: repeated slashes count as one, the query is ignored, and
+ * percent-encoding is decoded. `..` has no special meaning, and matches no file.
  */
 export function readBootTarget(target: string): BootTarget | undefined {
-  // The form of every URL that we hand out, without any work on it.
+  // This is the fast path for a script URL exactly as DHCP offers it.
   const plain = /^\/boot\/([^/?%]+)\/script\.ipxe$/.exec(target);
   if (plain !== null) return { kind: "script", machine: plain[1] ?? "", dialect: "ipxe" };
   const path = /^(?:[a-z][a-z0-9+.-]*:\/\/[^/?#]*)?(?<path>\/[^?#]*)/i.exec(target)?.groups?.["path"] ?? "";
@@ -44,13 +44,13 @@ export function readBootTarget(target: string): BootTarget | undefined {
     if (segments[0] === "grub") return undefined;
     const oneTime = readOneTimePath(decodeURIComponent(segments.join("/")));
     if (oneTime !== undefined) return { kind: "one-time", path: oneTime };
-    return targetOf(segments.slice(1).map((segment) => decodeURIComponent(segment)));
+    return readSegments(segments.slice(1).map((segment) => decodeURIComponent(segment)));
   } catch {
-    return { kind: "malformed" }; // decodeURIComponent's URIError: `%zz`
+    return { kind: "malformed" }; // decodeURIComponent throws for text such as `%zz`.
   }
 }
 
-function targetOf(segments: readonly string[]): BootTarget {
+function readSegments(segments: readonly string[]): BootTarget {
   const [machine = "", second = "", third = "", fourth = "", fifth = ""] = segments;
   switch (segments.length) {
     case 2: {
@@ -59,7 +59,7 @@ function targetOf(segments: readonly string[]): BootTarget {
     }
     case 3: {
       if (second === "loader") return { kind: "loader", machine, file: third };
-      return third === "overlay" ? { kind: "overlay", machine, nonce: second } : { kind: "nothing" };
+      return third === "overlay" ? { kind: "overlay", machine, bootId: second } : { kind: "nothing" };
     }
     case 4: {
       if (fourth !== rootImageFile) return { kind: "nothing" };
@@ -67,9 +67,9 @@ function targetOf(segments: readonly string[]): BootTarget {
     }
     case 5: {
       if (fifth === "overlay")
-        return { kind: "overlay", machine, nonce: second, cached: `${third}@${fourth}` };
+        return { kind: "overlay", machine, bootId: second, cached: `${third}@${fourth}` };
       if (fifth !== "kernel" && fifth !== "initrd") return { kind: "nothing" };
-      return { kind: "image-file", machine, nonce: second, image: `${third}@${fourth}`, file: fifth };
+      return { kind: "image-file", machine, bootId: second, image: `${third}@${fourth}`, file: fifth };
     }
     default: {
       return { kind: "nothing" };

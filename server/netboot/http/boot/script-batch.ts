@@ -1,29 +1,32 @@
 import type { ServerResponse } from "node:http";
 import { sendText } from "./boot-response.ts";
 
-/** So many wait at most: a client that asks without reading is held back by what has been written to it. */
+/**
+ * The maximum size of a batch. Node stops reading from a client only when unsent responses pile up, so without this
+ * limit a client could pipeline any number of requests.
+ */
 const batchLimit = 128;
 
-type Asked = { response: ServerResponse; render: () => string; onError: (error: unknown) => void };
+type ScriptRequest = { response: ServerResponse; render: () => string; onError: (error: unknown) => void };
 
 /**
- * Scripts that are asked for in one turn of the event loop are rendered together at its end, and then written together. One by one, parser,
- * renderer and the kernel's TCP push each other out of the processor's caches for every request.
+ * Collects the script requests of one event-loop iteration, renders them all at its end, and then sends them all. If each
+ * request were served alone, the HTTP parser, the renderer and the kernel's TCP code would evict each other from the CPU caches.
  */
 export class ScriptBatch {
-  #asked: Asked[] = [];
+  #pending: ScriptRequest[] = [];
 
-  /** `onError` has to answer: it is given what is thrown. */
-  add(asked: Asked): void {
-    if (this.#asked.length === 0) setImmediate(() => this.#answer());
-    if (this.#asked.push(asked) === batchLimit) this.#answer();
+  /** Adds a request. If rendering or sending throws, `onError` gets the error and must send the response. */
+  add(request: ScriptRequest): void {
+    if (this.#pending.length === 0) setImmediate(() => this.#flush());
+    if (this.#pending.push(request) === batchLimit) this.#flush();
   }
 
-  #answer(): void {
-    const asked = this.#asked;
-    this.#asked = [];
-    const rendered: (Omit<Asked, "render"> & { text: string })[] = [];
-    for (const { response, render, onError } of asked) {
+  #flush(): void {
+    const batch = this.#pending;
+    this.#pending = [];
+    const rendered: (Omit<ScriptRequest, "render"> & { text: string })[] = [];
+    for (const { response, render, onError } of batch) {
       try {
         rendered.push({ response, onError, text: render() });
       } catch (error) {

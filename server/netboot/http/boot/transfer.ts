@@ -2,57 +2,57 @@ import type { ServerResponse } from "node:http";
 import type { KernelSender } from "../../../base/net/kernel-sender.ts";
 import type { Chunk, SentFile } from "./open-file.ts";
 
-/** Handed to the socket ahead of the client: a piece that goes out and one to follow it. */
-const ahead = 2;
+/** The number of chunks that may be queued on the socket: the one being sent, and the next. */
+const chunksAhead = 2;
 
 /**
- * Node says when a socket takes more only of what it has written itself. So a piece of this size is Node's, all that then
- * fits is the kernel's, and so on.
+ * Node reports that a socket is writable again only after one of its own writes. A transfer therefore alternates: Node writes
+ * a chunk of this size, and then the kernel sends from the file until the socket is full.
  */
-const nodesBytes = 16 * 1024;
+const nodeChunkBytes = 16 * 1024;
 
-export type TransferOf = {
+export type TransferOptions = {
   from: number;
   to: number;
   onProgress: () => void;
-  /** For how long its client may take nothing. */
+  /** The time for which the client may read nothing. */
   patienceMs: number;
-  /** The file changed, or could not be read. */
+  /** Called if the file changed, or could not be read. */
   onBroken: () => void;
-  /** The kernel may send now: `turn` is to be called, when it is this one's turn. */
+  /** Called when the socket can take more. The owner must then call `sendByKernel`. */
   onReady: (transfer: Transfer) => void;
 };
 
-/** A file on its way to one client, below a head that is written already. */
+/** Sends one file as the body of a response whose headers are written. */
 export class Transfer {
   readonly #response: ServerResponse;
   readonly #file: SentFile;
-  readonly #of: TransferOf;
+  readonly #options: TransferOptions;
   readonly #sending = new Set<Chunk>();
   readonly #sender: KernelSender;
   #byKernel: boolean;
   #at: number;
   #taking = false;
   #closed = false;
-  /** Since when the client owes us the taking of a piece. */
+  /** The time since which a queued chunk has waited for the client to read. */
   #sinceMs = 0;
 
-  constructor(response: ServerResponse, file: SentFile, of: TransferOf, sender: KernelSender) {
+  constructor(response: ServerResponse, file: SentFile, options: TransferOptions, sender: KernelSender) {
     this.#response = response;
     this.#file = file;
-    this.#of = of;
-    this.#at = of.from;
+    this.#options = options;
+    this.#at = options.from;
     this.#sender = sender;
     this.#byKernel = file.kernel !== undefined;
   }
 
-  /** Writes as much as may be under way. */
+  /** Writes chunks until the socket has as many as may be queued. */
   pump(): void {
-    const most = this.#byKernel ? 1 : ahead;
+    const most = this.#byKernel ? 1 : chunksAhead;
     while (!this.#closed && !this.#taking && this.#left() > 0 && this.#sending.size < most) {
       const chunk = this.#file.take(
         this.#at,
-        this.#byKernel ? Math.min(nodesBytes, this.#left()) : this.#left(),
+        this.#byKernel ? Math.min(nodeChunkBytes, this.#left()) : this.#left(),
       );
       if (chunk instanceof Promise) {
         this.#taking = true;
@@ -61,8 +61,8 @@ export class Transfer {
     }
   }
 
-  /** Lets the kernel take at most so many bytes. @returns how many it took. */
-  turn(mostBytes: number): number {
+  /** Lets the kernel send at most `mostBytes` directly from the file. Returns the number of bytes sent. */
+  sendByKernel(mostBytes: number): number {
     const { kernel } = this.#file;
     const { socket } = this.#response;
     if (this.#closed || kernel === undefined || socket === null) return 0;
@@ -78,10 +78,10 @@ export class Transfer {
   }
 
   isStuck(nowMs: number): boolean {
-    return this.#sending.size > 0 && nowMs - this.#sinceMs >= this.#of.patienceMs;
+    return this.#sending.size > 0 && nowMs - this.#sinceMs >= this.#options.patienceMs;
   }
 
-  /** Resets the connection: what the client has not taken is thrown away by the kernel too. */
+  /** Resets the connection, so that the kernel also discards the data that the client has not read. */
   cut(): void {
     const { socket } = this.#response;
     // Node cannot reset a TLS socket.
@@ -98,7 +98,7 @@ export class Transfer {
   }
 
   #left(): number {
-    return this.#of.to - this.#at;
+    return this.#options.to - this.#at;
   }
 
   async #await(taking: Promise<Chunk>): Promise<void> {
@@ -128,24 +128,24 @@ export class Transfer {
     if (!this.#sending.delete(chunk)) return;
     chunk.release();
     this.#sinceMs = performance.now();
-    this.#of.onProgress();
-    if (this.#byKernel && this.#left() > 0) this.#of.onReady(this);
+    this.#options.onProgress();
+    if (this.#byKernel && this.#left() > 0) this.#options.onReady(this);
     else this.pump();
   }
 
-  #sent(bytes: number, asked: number): number {
+  #sent(bytes: number, requested: number): number {
     this.#at += bytes;
-    this.#of.onProgress();
+    this.#options.onProgress();
     if (this.#left() === 0) this.#response.end();
-    else if (bytes === asked) this.#of.onReady(this);
+    else if (bytes === requested) this.#options.onReady(this);
     else this.pump();
     return bytes;
   }
 
-  /** The head has promised a length that cannot be kept: only a broken connection says so. */
+  /** Closes the connection. After Content-Length has been sent, that is the only way to report a failure. */
   #break(): void {
     if (this.#closed) return;
-    this.#of.onBroken();
+    this.#options.onBroken();
     this.#response.destroy();
   }
 }

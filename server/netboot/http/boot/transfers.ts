@@ -6,11 +6,11 @@ import type { SentFile } from "./open-file.ts";
 import { Transfer } from "./transfer.ts";
 
 export type TransferCounters = {
-  /** Under way. */
+  /** Transfers in progress. */
   active: number;
-  /** Cut off: their client stopped reading, or reads too slowly. */
+  /** Transfers that were aborted because the client stopped reading, or read too slowly. */
   cut: number;
-  /** Broken off by a file that changed or could not be read to its end. */
+  /** Transfers that were aborted because the file changed or could not be read to its end. */
   broken: number;
   /** Bytes that the kernel has sent without Node. */
   kernelBytes: number;
@@ -19,29 +19,29 @@ export type TransferCounters = {
 /** A new image version makes all nodes with `root=disk` download it. This limit leaves bandwidth for boots and for NFS. */
 const prefetchLimit = 8;
 
-/** Files asked for on one connection before the first of them is sent; no loader asks for a second. */
+/** The maximum number of pipelined file requests that may wait on one connection. Loaders do not pipeline. */
 const queueLimit = 32;
 
 /**
- * What the kernel is given in one turn of the event loop: about a millisecond's work, then packets and timers have theirs.
- * All of it may be one client's: its core is woken once for it and finds it in its cache, where by smaller shares both
- * ends do little but switch (measured: by 512 KiB each 1.6 GB/s, by 4 MiB 3.3).
+ * The bytes that the kernel may send in one event-loop iteration. That takes about a millisecond, and then packets and timers
+ * are handled. One client may get all of them: its core is then woken once and finds the data in its cache, whereas smaller
+ * shares mostly cause context switches (measured: 1.6 GB/s with shares of 512 KiB, and 3.3 GB/s with 4 MiB).
  */
-const turnBytes = 4 * 1024 * 1024;
-/** A turn in which the socket was full costs something, too. */
+const iterationBytes = 4 * 1024 * 1024;
+/** Each send counts as at least this many bytes, because a send to a full socket takes time too. */
 const leastShareBytes = 16 * 1024;
 
-/** `patienceMs`: where this file may be kept waiting for longer than others. */
-type Sending = { from: number; to: number; onProgress?: () => void; patienceMs?: number };
+/** `patienceMs` replaces the default time for which the client may read nothing. */
+type Sending = { from: number; to: number; onProgress?: (() => void) | undefined; patienceMs?: number };
 
-/** Sends files at the pace at which clients take them. A client that takes nothing for `patienceMs` is cut off. */
+/** Sends files as fast as their clients read them. A client that reads nothing for `patienceMs` is disconnected. */
 export class Transfers {
   readonly #patienceMs: number;
   readonly #active = new Set<Transfer>();
   readonly #counters = { cut: 0, broken: 0, kernelBytes: 0 };
   readonly #queued = new WeakMap<Socket, number>();
   readonly #sender = new KernelSender();
-  /** Those that the kernel may send for now, in their order. */
+  /** The transfers whose sockets can take more from the kernel, in the order in which they are served. */
   #ready: Transfer[] = [];
   #prefetches = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -63,7 +63,7 @@ export class Transfers {
     return { active: this.#active.size, ...this.#counters };
   }
 
-  /** Sends what lies between the offsets, below a head that is written already, and closes the file however that ends. */
+  /** Sends the bytes between the offsets as the body of a response whose headers are written. Always closes the file. */
   send(
     response: ServerResponse,
     file: SentFile,
@@ -73,26 +73,29 @@ export class Transfers {
       this.#counters.broken += 1;
     };
     const onReady = (ready: Transfer): void => this.#enqueue(ready);
-    const of = { from, to, onProgress, patienceMs, onBroken, onReady };
-    const transfer = new Transfer(response, file, of, this.#sender);
+    const options = { from, to, onProgress, patienceMs, onBroken, onReady };
+    const transfer = new Transfer(response, file, options, this.#sender);
     const { socket } = response.req;
     if (socket.destroyed) {
       transfer.close();
       return;
     }
     this.#active.add(transfer);
-    this.#timer ??= setInterval(() => this.#look(), this.#patienceMs / 4).unref();
+    this.#timer ??= setInterval(() => this.#abortStalled(), this.#patienceMs / 4).unref();
     const end = (): void => this.#end(transfer);
     response.once("close", () => {
       socket.removeListener("close", end);
       end();
     });
-    if (response.socket === null) this.#queue(response, socket, transfer, end);
+    if (response.socket === null) this.#awaitPrevious(response, socket, transfer, end);
     else transfer.pump();
   }
 
-  /** A pipelined request's answer waits for the one before it; when the connection ends first, nothing tells the answer. */
-  #queue(response: ServerResponse, socket: Socket, transfer: Transfer, end: () => void): void {
+  /**
+   * Starts the response to a pipelined request when the previous response has ended. It listens on the socket, because a
+   * waiting response gets no `close` event if the connection ends first.
+   */
+  #awaitPrevious(response: ServerResponse, socket: Socket, transfer: Transfer, end: () => void): void {
     const length = (this.#queued.get(socket) ?? 0) + 1;
     if (length > queueLimit) {
       socket.destroy();
@@ -115,16 +118,16 @@ export class Transfers {
   #sendReady(): void {
     const ready = this.#ready;
     this.#ready = [];
-    let left = turnBytes;
+    let left = iterationBytes;
     let served = 0;
     while (served < ready.length && left > 0) {
       const transfer = ready[served];
       served += 1;
-      const bytes = transfer?.turn(left) ?? 0;
+      const bytes = transfer?.sendByKernel(left) ?? 0;
       this.#counters.kernelBytes += bytes;
       left -= Math.max(leastShareBytes, bytes);
     }
-    // Who has had its share comes after those that have had none.
+    // The transfers that were not served go first in the next iteration.
     const others = ready.slice(served);
     if (this.#ready.length === 0 && others.length > 0) setImmediate(() => this.#sendReady());
     this.#ready = [...others, ...this.#ready];
@@ -138,7 +141,7 @@ export class Transfers {
     this.#timer = undefined;
   }
 
-  #look(): void {
+  #abortStalled(): void {
     const nowMs = performance.now();
     for (const transfer of this.#active) {
       if (!transfer.isStuck(nowMs)) continue;

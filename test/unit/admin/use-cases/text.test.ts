@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Asker, ipxeAsker } from "../../../../server/netboot/boot/boot-script.ts";
+import { type ScriptClient, ipxeClient } from "../../../../server/netboot/boot/boot-script.ts";
 import { headName } from "../../../../server/state/config/head-name.ts";
 import { parseConfig } from "../../../../server/state/config/load.ts";
 import { kernelArgumentChecks } from "../../../../server/admin/doctor/kernel-argument-checks.ts";
@@ -11,8 +11,8 @@ import { type ServedHead, serveHead } from "../../../support/head/served-head.ts
 
 const mac = ["--mac", "02:aa:00:00:00:01"];
 
-function script({ core }: ServedHead, dialect: Asker["dialect"]): string {
-  return core.bootScripts.preview(core.directory.byName("alder") as ClusterNode, { ...ipxeAsker, dialect });
+function script({ core }: ServedHead, dialect: ScriptClient["dialect"]): string {
+  return core.bootScripts.preview(core.directory.byName("alder") as ClusterNode, { ...ipxeClient, dialect });
 }
 
 /** Stores values without validating them, as an earlier release would have. */

@@ -40,11 +40,11 @@ test("the machine's identity can be parsed from every generated path", () => {
       const config = path.replace(file, "grub.cfg");
       assert.deepEqual(readGrubConfig(config), { machine });
       assert.deepEqual(readBootTarget(`/${config}`), { kind: "grub-config", machine });
-      const nonce = "0123456789abcdef".repeat(2);
+      const bootId = "0123456789abcdef".repeat(2);
       const image = { name: "debian-13", version: "20261122-3f9a1c04.2" };
-      const boot = { nonce, image };
+      const boot = { bootId, image };
       for (const file of ["kernel", "initrd"] as const) {
-        const expected = { kind: "image-file", nonce, image: "debian-13@20261122-3f9a1c04.2", file };
+        const expected = { kind: "image-file", bootId, image: "debian-13@20261122-3f9a1c04.2", file };
         const own = urls.file(machine, boot, file).slice(urls.base.length);
         assert.equal(tftp(urls.grubFile("tftp", machine, boot, file)), own);
         assert.equal(http(urls.grubFile("http", machine, boot, file)), own);
@@ -52,7 +52,7 @@ test("the machine's identity can be parsed from every generated path", () => {
         assert.deepEqual(readBootTarget(own), { ...expected, machine: segment });
       }
       const overlay = tftp(urls.grubFile("tftp", machine, boot, "overlay"));
-      assert.deepEqual(readOwnPath(overlay), { machine, file: { kind: "overlay", nonce } });
+      assert.deepEqual(readOwnPath(overlay), { machine, file: { kind: "overlay", bootId } });
       assert.deepEqual(readIdentity(script.split("/")[2] ?? ""), machine);
       assert.ok(path.length < 128, "fits into the boot file field of DHCP");
     }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Asker } from "../../../../server/netboot/boot/boot-script.ts";
+import type { ScriptClient } from "../../../../server/netboot/boot/boot-script.ts";
 import { parseMac } from "../../../../server/base/lib/mac.ts";
 import { clientAddresses, openTftp } from "./tftp-scene.ts";
 
@@ -17,23 +17,23 @@ const here = { ipv4: ["127.0.0.1"], ipv6: ["::1"] };
 
 test("every loader's script uses the IP family of the request, even if a machine alternates families", async (t) => {
   const { bootScripts, open } = await openTftp(t);
-  const askers = [
+  const clients = [
     { dialect: "ipxe", via: "http" },
     { dialect: "grub", via: "http" },
     { dialect: "grub", via: "tftp" },
     { dialect: "pxelinux", via: "http" },
     { dialect: "pxelinux", via: "tftp" },
   ] as const;
-  for (const asker of askers) {
+  for (const client of clients) {
     for (const family of ["ipv4", "ipv6", "ipv4"] as const) {
-      const whole: Asker = { ...asker, family };
+      const whole: ScriptClient = { ...client, family };
       const label = JSON.stringify(whole);
       const script = bootScripts.beginBoot({ mac }, clientAddresses[family], whole);
       assert.match(script, /kernel|linux/i, label);
       assert.deepEqual(addressesIn(script), here[family], label);
       assert.deepEqual(addressesIn(bootScripts.peek({ mac }, whole)), here[family], label);
       assert.deepEqual(
-        addressesIn(bootScripts.putOff({ mac }, whole)).filter((ip) => !here[family].includes(ip)),
+        addressesIn(bootScripts.retryScript({ mac }, whole)).filter((ip) => !here[family].includes(ip)),
         [],
       );
     }

@@ -43,7 +43,7 @@ test("GRUB loaded over HTTP fetches all files over HTTP, and waits when the head
     assert.equal((await fetch(place.replace(device, rack.base))).status, 200, place);
   }
   assert.match(
-    rack.bootScripts.putOff(
+    rack.bootScripts.retryScript(
       { mac: rack.node.macs[0] ?? ("" as never) },
       { dialect: "grub", via: "http", family: "ipv4" },
     ),

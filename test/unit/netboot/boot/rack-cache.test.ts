@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
-import type { Asker } from "../../../../server/netboot/boot/boot-script.ts";
+import type { ScriptClient } from "../../../../server/netboot/boot/boot-script.ts";
 import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
 import { kernelBytes, openBootRack } from "../../../support/netboot/boot-rack.ts";
 import { serveHead } from "../../../support/head/served-head.ts";
@@ -36,8 +36,8 @@ async function openCachedRack(t: TestContext, cacheTiming = {}) {
   t.after(rack.close);
   t.after(stop);
   rack.caches.start();
-  const script = (asker: Partial<Asker> = {}): string =>
-    rack.bootScripts.preview(rack.node, { dialect: "ipxe", via: "http", family: "ipv4", ...asker });
+  const script = (client: Partial<ScriptClient> = {}): string =>
+    rack.bootScripts.preview(rack.node, { dialect: "ipxe", via: "http", family: "ipv4", ...client });
   const usesCache = (): boolean => script().includes(`${imagePath}/kernel`);
   await until("the cache is used", usesCache);
   const behave = (paths?: RegExp, listener: RequestListener = () => undefined): void => {
@@ -78,12 +78,12 @@ test("a boot through the cache has a complete timeline and releases its download
 test("only iPXE and GRUB over HTTP and IPv4 are sent to the cache", async (t) => {
   const { script, name } = await openCachedRack(t);
   assert.ok(script({ dialect: "grub" }).includes(`if linux (http,${name})${imagePath}/kernel `));
-  for (const asker of [
+  for (const client of [
     { dialect: "pxelinux" },
     { dialect: "grub", via: "tftp" },
     { family: "ipv6" },
   ] as const)
-    assert.ok(!script(asker).includes(name), JSON.stringify(asker));
+    assert.ok(!script(client).includes(name), JSON.stringify(client));
 });
 
 test("a root in RAM comes from the cache only if the node can verify it", async (t) => {

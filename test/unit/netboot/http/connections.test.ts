@@ -181,7 +181,7 @@ test("doubled slashes and a query are taken as meant, without a redirect", async
 });
 
 test("a client that sends its head byte by byte, and one that sends nothing, are cut off in time", async (t) => {
-  const { port } = await rackFor(t, { connections: { headersMs: 150, lookMs: 20 } });
+  const { port } = await rackFor(t, { connections: { headersMs: 150, checkIntervalMs: 20 } });
   const slow = connect(port, "127.0.0.1")
     .on("error", () => undefined)
     .resume();

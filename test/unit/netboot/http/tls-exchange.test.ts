@@ -134,7 +134,7 @@ test("the head is no proxy, and sends no boot files over TLS", async (t) => {
 });
 
 test("a client that never finishes the TLS handshake is disconnected", timeLimit(30), async (t) => {
-  const rack = await openBootRack(t, undefined, { connections: { headersMs: 200, lookMs: 50 } });
+  const rack = await openBootRack(t, undefined, { connections: { headersMs: 200, checkIntervalMs: 50 } });
   t.after(rack.close);
   const socket = connect(Number(new URL(rack.base).port), "127.0.0.1");
   t.after(() => socket.destroy());

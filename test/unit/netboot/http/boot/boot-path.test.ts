@@ -114,8 +114,8 @@ test("a path whose port is one node's and whose name is another's boots neither"
     /chain --timeout \d+ --replace \S+~n1\/script\.ipxe/,
     "and goes on asking as what it is",
   );
-  const nonce = (await beginBoot(rack)).overlay.split("/").at(-2);
-  assert.equal((await fetch(`${rack.base}/boot/52-54-00-00-00-02~n1/${nonce}/overlay`)).status, 404);
+  const bootId = (await beginBoot(rack)).overlay.split("/").at(-2);
+  assert.equal((await fetch(`${rack.base}/boot/52-54-00-00-00-02~n1/${bootId}/overlay`)).status, 404);
   for (const bad of ["52-54-00-00-00-02~", "52-54-00-00-00-02~n1~n2", "52-54-00-00-00-02~N_1", "n1"]) {
     assert.equal((await fetch(`${rack.base}/boot/${bad}/script.ipxe`)).status, 400, bad);
   }
@@ -250,7 +250,7 @@ test("when as many load as may, the next waits in its loader, is told so, and go
       /^#!ipxe\n[^]*n2 is waiting in the boot queue[^]*nodes ahead: 0\n:again\nsleep \d+\nchain --timeout \d+ --replace \S+00-02\/script\.ipxe \|\| goto again\n$/,
     );
   }
-  assert.equal(rack.bootQueue.placeOf(n2), 0);
+  assert.equal(rack.bootQueue.position(n2), 0);
   const { loading, waiting } = rack.bootQueue.counters();
   assert.deepEqual({ loading, waiting }, { loading: 1, waiting: 1 }, "an unknown machine takes no turn");
   await (await fetch(first.overlay)).arrayBuffer();

@@ -26,10 +26,10 @@ test("loaders and the files of a boot", () => {
     machine,
     file: "snponly.efi",
   });
-  const overlay = { kind: "overlay", machine, nonce: "0af3" };
+  const overlay = { kind: "overlay", machine, bootId: "0af3" };
   assert.deepEqual(readBootTarget(`/boot/${machine}/0af3/overlay`), overlay);
   for (const file of ["kernel", "initrd"]) {
-    const expected = { kind: "image-file", machine, nonce: "0af3", image: "debian-13@1-a", file };
+    const expected = { kind: "image-file", machine, bootId: "0af3", image: "debian-13@1-a", file };
     assert.deepEqual(readBootTarget(`/boot/${machine}/0af3/debian-13/1-a/${file}`), expected);
     assert.deepEqual(readBootTarget(`/boot/${machine}/0af3/${file}`), { kind: "nothing" });
   }

@@ -8,7 +8,7 @@ import type { BootAccess } from "./access.ts";
 import type { BootFile } from "./boot-urls.ts";
 import type { Credentials } from "./credentials.ts";
 
-export type BootOfDeps = {
+export type FileAccessDeps = {
   directory: Directory;
   credentials: Credentials;
   access: BootAccess;
@@ -17,34 +17,32 @@ export type BootOfDeps = {
 /** A request for one of a node's files. `address` is its source address. */
 export type FileRequest = { machine: BootIdentity; address: string; file: BootFile | "image" };
 
+/** The node that requests a file. `subject` identifies it in boot events. */
+type Requester = { subject: Subject; node: ClusterNode };
+
 /**
- * Returns the node that a file request is for, and validates the boot ID (`nonce`).
+ * Returns the node that a file request is for, and validates the boot ID.
  * @throws AppError "not-found" for an unknown machine or an old boot ID, "forbidden" if the request is not from the node's address
  */
-export function bootOf(
-  deps: BootOfDeps,
-  request: FileRequest,
-  nonce: string,
-): { subject: Subject; node: ClusterNode } {
-  const { credentials } = deps;
-  const { subject, node } = nodeOf(deps, request);
-  if (credentials.stateOfBoot(node, nonce) === "unknown") {
+export function requireBoot(deps: FileAccessDeps, request: FileRequest, bootId: string): Requester {
+  const requester = requireNode(deps, request);
+  if (deps.credentials.stateOfBoot(requester.node, bootId) === "unknown") {
     throw new AppError(
       "not-found",
       "this boot ID is unknown or was superseded by a newer boot; fetch the boot script again",
     );
   }
-  return { subject, node };
+  return requester;
 }
 
 /**
  * Returns the node that a file request is for.
  * @throws AppError "not-found" for an unknown machine, "forbidden" if the request is not from the node's address
  */
-export function nodeOf(
-  { directory, access }: BootOfDeps,
+export function requireNode(
+  { directory, access }: FileAccessDeps,
   { machine, address, file }: FileRequest,
-): { subject: Subject; node: ClusterNode } {
+): Requester {
   const node = nodeOfIdentity(machine, directory);
   if (node === undefined)
     throw new AppError("not-found", `${machine.mac} is not in the inventory; add it with provision add-node`);
@@ -57,7 +55,7 @@ export function nodeOf(
  * that version.
  * @throws AppError "not-found" if it has since been removed from the store
  */
-export function imageOf(catalog: Pick<ImageCatalog, "find">, reference: string): ImageVersion {
+export function requireImage(catalog: Pick<ImageCatalog, "find">, reference: string): ImageVersion {
   const image = catalog.find(reference);
   if (image !== undefined) return image;
   throw new AppError(
