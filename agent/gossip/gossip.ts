@@ -127,7 +127,7 @@ export class Gossip {
     const saying = this.#news(nowMs);
     return [
       ...this.#targets(fanout).map((peer) => this.#say(peer, saying, nowMs)),
-      ...this.#tellHeads(nowMs),
+      ...this.#sendToHeads(nowMs),
       ...this.#greetUnknown(nowMs),
       ...suspects.slice(0, suspectLimit).flatMap((suspect) => this.#ask(suspect, nowMs)),
     ];
@@ -157,7 +157,7 @@ export class Gossip {
         : { ...refusal("earlier life", from), outgoing: greeting };
     }
     const news = this.table.merge(message.entries, arrivedMs, this.#isMember);
-    const outgoing = [...this.#tellAskers(news, nowMs), ...this.#hear(message, peer, nowMs)];
+    const outgoing = [...this.#sendToRequesters(news, nowMs), ...this.#hear(message, peer, nowMs)];
     // Send all recent load entries if the sender missed our last message or knows no other members.
     // If the sender only checks that we are alive, send just our own entry.
     if (unheard || (message.answer && message.entries.length > 0))
@@ -216,7 +216,7 @@ export class Gossip {
     return { to, bytes: encodeMessage(message, key) };
   }
 
-  #tellHeads(nowMs: number): readonly Outgoing[] {
+  #sendToHeads(nowMs: number): readonly Outgoing[] {
     const { headEveryMs } = this.#plan;
     if (headEveryMs === 0 || nowMs - this.#sentToHeadsAtMs < headEveryMs - earlyMs) return [];
     this.#sentToHeadsAtMs = nowMs;
@@ -305,7 +305,7 @@ export class Gossip {
     return [this.#say(subject, { answer: true }, nowMs)];
   }
 
-  #tellAskers(news: readonly number[], nowMs: number): Outgoing[] {
+  #sendToRequesters(news: readonly number[], nowMs: number): Outgoing[] {
     if (this.#asked.size === 0) return [];
     return news.flatMap((id) => {
       const askers = this.#asked.get(id) ?? [];

@@ -87,7 +87,7 @@ export class JobListing {
   async kill(connection: LocalConnection, request: LocalRequest): Promise<void> {
     const { node, members } = this.#deps;
     const { uid } = connection.caller;
-    const job = textOf(request["job"]);
+    const job = stringOrEmpty(request["job"]);
     const deps = /^(?<name>.+):(?<number>\d{1,15})$/.exec(job)?.groups;
     const signal = typeof request["signal"] === "number" ? request["signal"] : 0;
     const member = members().find(({ name }) => name === deps?.["name"]);
@@ -148,7 +148,7 @@ export class JobListing {
   }
 }
 
-function textOf(value: unknown): string {
+function stringOrEmpty(value: unknown): string {
   return typeof value === "string" ? value : "";
 }
 

@@ -60,19 +60,19 @@ export function decodeJobs(value: unknown): readonly Job[] {
 function decodeJob(job: Readonly<Record<string, unknown>>): Job {
   const { command } = job;
   return {
-    id: textOf(job["id"]),
-    user: textOf(job["user"]),
-    node: textOf(job["node"]),
-    home: textOf(job["home"]),
-    command: Array.isArray(command) ? command.map(textOf).join(" ") : textOf(command),
-    state: textOf(job["state"]),
+    id: fieldText(job["id"]),
+    user: fieldText(job["user"]),
+    node: fieldText(job["node"]),
+    home: fieldText(job["home"]),
+    command: Array.isArray(command) ? command.map(fieldText).join(" ") : fieldText(command),
+    state: fieldText(job["state"]),
     startedAtMs: numberOf(job["startedAtMs"]),
     cpuSeconds: numberOf(job["cpuSeconds"]),
     memoryBytes: numberOf(job["memoryBytes"]),
   };
 }
 
-function textOf(value: unknown): string {
+function fieldText(value: unknown): string {
   return typeof value === "string" || typeof value === "number" ? String(value) : "";
 }
 

@@ -45,20 +45,20 @@ export class Members {
 
   identify(own: OwnIdentity): void {
     this.#own = own;
-    this.#tell();
+    this.#notifyListeners();
   }
 
   /** This member is drained to `byId`, whatever the list says; undefined: as the list says again. Others hear of it by gossip. */
   drainOwn(drain: { evicts: boolean } | undefined): void {
     this.#drain = drain;
-    this.#tell();
+    this.#notifyListeners();
   }
 
   update(membership: Membership): void {
     this.#current = membership;
     this.#byId = new Map(membership.members.map((member) => [member.id, member]));
     for (const id of this.#boots.keys()) if (!this.#byId.has(id)) this.#boots.delete(id);
-    this.#tell();
+    this.#notifyListeners();
   }
 
   /** What it returns ends it. */
@@ -67,7 +67,7 @@ export class Members {
     return () => this.#listeners.delete(listener);
   }
 
-  #tell(): void {
+  #notifyListeners(): void {
     for (const listener of this.#listeners) listener();
   }
 }

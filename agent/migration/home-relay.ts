@@ -3,7 +3,7 @@ import { frame } from "../local/frames.ts";
 import type { Channel } from "../peers/channel.ts";
 import { FrameQueue } from "./frame-queue.ts";
 import { type HomeEffect, type HomeEvent, homeStart, stepHome } from "./home-machine.ts";
-import { linkMessage, noBytes, textOf } from "./protocol.ts";
+import { linkMessage, noBytes, decodeUtf8 } from "./protocol.ts";
 
 const firstLink = "start";
 
@@ -50,7 +50,7 @@ export class HomeRelay implements JobPort {
   #listen(link: string, channel: Channel): void {
     this.#links.set(link, channel);
     channel.onMessage = (type, payload) => {
-      if (type === linkMessage.pause) this.#dispatch({ kind: "pause", link, target: textOf(payload) });
+      if (type === linkMessage.pause) this.#dispatch({ kind: "pause", link, target: decodeUtf8(payload) });
       else if (type === linkMessage.confirm) this.#dispatch({ kind: "attached", link });
       else if (type === linkMessage.active) this.#dispatch({ kind: "active", link });
       else if (link === this.#state.owner && type >= frame.started && type <= frame.note) {

@@ -5,7 +5,7 @@ import type { Channel } from "../peers/channel.ts";
 import type { FileTracker } from "./file-tracker.ts";
 import { decodeFrames, FrameQueue } from "./frame-queue.ts";
 import { JobGroup } from "./job-group.ts";
-import { type JobDescription, type JobHistory, linkMessage, noBytes, textOf } from "./protocol.ts";
+import { type JobDescription, type JobHistory, linkMessage, noBytes, decodeUtf8 } from "./protocol.ts";
 
 /** The move that a job takes part in, as its source or its target. */
 export type MoveObserver = {
@@ -166,7 +166,7 @@ export class HostedJob {
       this.#running.resolve();
     } else if (type === frame.snapshot) this.#onSnapshot?.(Buffer.from(payload));
     else if (type === frame.restored) this.move?.restored?.();
-    else if (type === frame.lost) this.kill(textOf(payload));
+    else if (type === frame.lost) this.kill(decodeUtf8(payload));
     else this.#forward(type, payload);
   }
 
@@ -174,7 +174,7 @@ export class HostedJob {
     const muted = this.move?.mutes() === true;
     if (!muted) this.sendHome(type, payload);
     if (type !== frame.exit && type !== frame.error) return;
-    const reason = type === frame.error ? textOf(payload) : "the job has ended";
+    const reason = type === frame.error ? decodeUtf8(payload) : "the job has ended";
     if (muted) this.#detach()?.destroy(reason);
     else this.#detach()?.end();
     this.#end(reason);

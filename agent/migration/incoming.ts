@@ -26,7 +26,7 @@ import {
   type Offer,
   takesLocks,
   takesTemporaryFiles,
-  textOf,
+  decodeUtf8,
 } from "./protocol.ts";
 import { watchRestore } from "./restore-progress.ts";
 import { stepTarget, type TargetEffect, type TargetEvent, targetStart } from "./target-machine.ts";
@@ -89,10 +89,10 @@ export class IncomingMove {
     if (type === moveMessage.pages) this.#pageServer?.receive(payload);
     else if (type === moveMessage.round) this.#step(() => this.#startPageServer());
     else if (type === moveMessage.identities)
-      this.#identities = JSON.parse(textOf(payload)) as FileIdentity[];
+      this.#identities = JSON.parse(decodeUtf8(payload)) as FileIdentity[];
     else if (type === moveMessage.file) this.#images().append(payload);
     else if (type === moveMessage.trees && this.#state.stage === "receiving")
-      this.#step(() => this.#files.unpack(JSON.parse(textOf(payload)) as TemporaryTree[]));
+      this.#step(() => this.#files.unpack(JSON.parse(decodeUtf8(payload)) as TemporaryTree[]));
     else if (type === moveMessage.archive) this.#files.receive(payload);
     else if (type === moveMessage.snapshot || type === moveMessage.commit) {
       this.#payload = payload;

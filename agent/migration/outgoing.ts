@@ -22,7 +22,7 @@ import {
   type Offer,
   takesLocks,
   takesTemporaryFiles,
-  textOf,
+  decodeUtf8,
 } from "./protocol.ts";
 import { openFileDifference, uncomparedFiles } from "./requirements.ts";
 import { continueSleeps } from "./sleeping-threads.ts";
@@ -160,10 +160,10 @@ export class OutgoingMove {
     else if (type === moveMessage.restored) this.#step(() => this.#confirmRestored());
     else if (type === moveMessage.started) this.#dispatch({ kind: "started" });
     else if (type === moveMessage.declined)
-      this.#dispatch({ kind: "declined", reason: `${target.name}: ${textOf(payload)}` });
+      this.#dispatch({ kind: "declined", reason: `${target.name}: ${decodeUtf8(payload)}` });
     else if (type === moveMessage.unknown)
       this.#dispatch({ kind: "unresolved", reason: `${target.name} restarted during the handover` });
-    else if (type === moveMessage.accepted) this.#onAccepted(textOf(payload));
+    else if (type === moveMessage.accepted) this.#onAccepted(decodeUtf8(payload));
   }
 
   #onAccepted(abilities: string): void {
@@ -193,7 +193,7 @@ export class OutgoingMove {
   #fromHome(type: number, payload: Uint8Array): void {
     if (type === linkMessage.released) this.#dispatch({ kind: "started" });
     // An earlier move of this job may have ended before its reply arrived.
-    if (textOf(payload) !== this.#id) return;
+    if (decodeUtf8(payload) !== this.#id) return;
     if (type === linkMessage.ready) this.#dispatch({ kind: "homeReady" });
     else this.#fail(`the job's home node is not connected to ${this.#plan.target.name}`);
   }

@@ -129,13 +129,13 @@ export function isTooOld(message: string): boolean {
 
 export const noBytes: Uint8Array = new Uint8Array();
 
-export function textOf(bytes: Uint8Array): string {
+export function decodeUtf8(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
 }
 
 /** Parses a hello. Throws if it is of another version of the protocol. */
 export function parseHello(bytes: Uint8Array): unknown {
-  const hello = JSON.parse(textOf(bytes)) as { version: unknown };
+  const hello = JSON.parse(decodeUtf8(bytes)) as { version: unknown };
   if (hello.version !== protocolVersion)
     throw new Error("its agent is from another release, with a different migration protocol");
   return hello;

@@ -12,7 +12,7 @@ import type { Channel } from "../peers/channel.ts";
 import type { Context } from "./context.ts";
 import type { HostedJob } from "./hosted-job.ts";
 import type { Mover } from "./mover.ts";
-import { parseHello, protocolVersion, textOf } from "./protocol.ts";
+import { parseHello, protocolVersion, decodeUtf8 } from "./protocol.ts";
 
 /** The hello of a channel of kind `migration-request`. Its one reply is JSON; a node without the job closes it without one. */
 type JobRequest = { job: string } & (
@@ -128,7 +128,7 @@ export class JobRequests {
       version: protocolVersion,
     });
     const { promise, resolve, reject } = Promise.withResolvers<Reply | undefined>();
-    channel.onMessage = (_type, bytes) => resolve(JSON.parse(textOf(bytes)) as Reply);
+    channel.onMessage = (_type, bytes) => resolve(JSON.parse(decodeUtf8(bytes)) as Reply);
     channel.onClose = (error) => (error === undefined ? resolve(undefined) : reject(error));
     channel.end();
     const cancel = (): void => channel.destroy("the request was cancelled");

@@ -91,14 +91,14 @@ export class Installation {
 
   async #installAccounts(changes: readonly FileChange[]): Promise<void> {
     const entries = new Map<string, Entry>();
-    const textOf = async (path: string): Promise<string> => {
+    const readUpdatedFile = async (path: string): Promise<string> => {
       const entry = entries.get(path);
       if (entry === undefined) return this.#tree.read(path);
       return entry.kind === "file" ? Buffer.from(entry.content).toString("latin1") : "";
     };
     try {
       for (const change of changes) entries.set(change.path, await this.#entryOf(change));
-      const json = Buffer.from(await textOf(accountsFile), "latin1").toString();
+      const json = Buffer.from(await readUpdatedFile(accountsFile), "latin1").toString();
       const { added } = this.#state;
       // A file that this update replaces has none of the entries that were added.
       const previous: AddedAccounts = {
@@ -106,10 +106,10 @@ export class Installation {
         ...(entries.has("/etc/passwd") ? { users: [] } : {}),
         ...(entries.has("/etc/group") ? { groups: [], members: [] } : {}),
       };
-      const [passwd, group] = [await textOf("/etc/passwd"), await textOf("/etc/group")];
+      const [passwd, group] = [await readUpdatedFile("/etc/passwd"), await readUpdatedFile("/etc/group")];
       const accounts = json === "" ? noAccounts : (JSON.parse(json) as Accounts);
       const merged = mergeAccounts(
-        { passwd, group, shells: await textOf("/etc/shells") },
+        { passwd, group, shells: await readUpdatedFile("/etc/shells") },
         previous,
         accounts,
       );

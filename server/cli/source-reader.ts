@@ -56,14 +56,16 @@ export class SourceReader {
     const [place, name] = [join(top, path), join(from, path)];
     const stats = reading(name, () => lstatSync(place));
     if (stats.isDirectory()) {
-      const names = reading(name, () => readdirSync(place, "buffer")).map((bytes) => textOf(bytes, name));
+      const names = reading(name, () => readdirSync(place, "buffer")).map((bytes) =>
+        decodeFileName(bytes, name),
+      );
       for (const inside of withoutLeftovers(names).sort()) this.#visit(from, top, join(path, inside));
     } else if (stats.isSymbolicLink()) {
       this.#count(0);
       this.files.push({
         from,
         path,
-        link: textOf(
+        link: decodeFileName(
           reading(name, () => readlinkSync(place, "buffer")),
           name,
         ),
@@ -91,7 +93,7 @@ export class SourceReader {
   }
 }
 
-function textOf(bytes: Buffer, name: string): string {
+function decodeFileName(bytes: Buffer, name: string): string {
   if (!isUtf8(bytes)) throw new Error(`${name} has a name that is not UTF-8: ${bytes.toString()}`);
   return bytes.toString();
 }

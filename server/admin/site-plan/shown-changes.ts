@@ -62,10 +62,14 @@ export function shownChange({ path, before, after }: EntryChange, uses: Template
   if (isUnused || versions.some((entry) => isSecretEntry(entry, uses))) return { ...shown, hidden: "secret" };
   if (versions.map(bytesOf).some((bytes) => bytes.includes(0) || !isUtf8(bytes)))
     return { ...shown, hidden: "binary" };
-  return { ...shown, ...(before && { before: textOf(before) }), ...(after && { after: textOf(after) }) };
+  return {
+    ...shown,
+    ...(before && { before: displayedContent(before) }),
+    ...(after && { after: displayedContent(after) }),
+  };
 }
 
-function textOf(entry: SiteEntry): string {
+function displayedContent(entry: SiteEntry): string {
   if (entry.link !== undefined) return `link to ${entry.link}\n`;
   const text = bytesOf(entry).toString();
   return kindOf(entry.path) === "template" ? text : withoutPasswords(text);

@@ -10,7 +10,7 @@ export type AddressNumbers = {
   /** The address in the structure at word `at`. */
   read: (words: Uint32Array, at: number) => number;
   write: (words: Uint32Array, at: number, address: number, port: number) => void;
-  textOf: (address: number) => Ip;
+  format: (address: number) => Ip;
 };
 
 /** struct sockaddr_in (ip(7)); the number is the address itself. */
@@ -21,7 +21,7 @@ export const ipv4Numbers: AddressNumbers = {
     words[at] = familyAndPort(AF_INET, port);
     words[at + 1] = swapped(address);
   },
-  textOf: ipv4FromNumber,
+  format: ipv4FromNumber,
 };
 
 /** Addresses remembered at a time; more are clients of somebody who makes them up. */
@@ -60,7 +60,7 @@ export class Ipv6Numbers implements AddressNumbers {
     if (name !== undefined) words[at] = familyAndPort(AF_INET6, port);
   }
 
-  textOf(address: number): Ip {
+  format(address: number): Ip {
     const words = this.#names.get(address)?.words ?? new Uint32Array(this.nameWords);
     return ipv6FromBytes(new Uint8Array(words.buffer, words.byteOffset + 8, 16));
   }

@@ -191,7 +191,7 @@ class Server {
     };
     return {
       onDatagram,
-      onSendFault: ({ name, address }) => onError(`cannot send to ${this.#numbers.textOf(address)}: ${name}`),
+      onSendFault: ({ name, address }) => onError(`cannot send to ${this.#numbers.format(address)}: ${name}`),
       onError: (error) => onError(error.message),
     };
   }
@@ -205,7 +205,7 @@ class Server {
     }
     // A source port of 0 cannot be answered.
     if (port === 0 || this.#listener === undefined) return;
-    const peer: Peer = { address: this.#numbers.textOf(address), number: address, port };
+    const peer: Peer = { address: this.#numbers.format(address), number: address, port };
     const packet = this.#read(bytes, (reason) => {
       if (isRequest) this.#refuse(peer, "", errorCodes.illegalOperation, `malformed request: ${reason}`);
     });

@@ -83,7 +83,7 @@ export class DnsServer {
       listener,
       {
         onDatagram: (bytes, address, port) => {
-          const response = respond(this.#responder, bytes, numbers.textOf(address), "udp");
+          const response = respond(this.#responder, bytes, numbers.format(address), "udp");
           if (response instanceof Promise) void response.then((later) => udp.send(later, address, port));
           else if (response !== undefined) udp.send(response, address, port);
         },

@@ -14,7 +14,7 @@ const maxTimeMs = 253_402_300_799_999;
 /** Parses one line of `journalctl --output=json`. Returns undefined if it is not a journal entry. */
 export function parseJournalLine(line: string): ReceivedEntry | undefined {
   const fields = Object(parseJson(line)) as Readonly<Record<string, unknown>>;
-  const field = (name: string): string | undefined => textOf(fields[name]);
+  const field = (name: string): string | undefined => decodeField(fields[name]);
   const atMs = Math.floor((wholeNumber(field("__REALTIME_TIMESTAMP")) ?? Number.NaN) / 1000);
   if (!(atMs <= maxTimeMs)) return undefined;
   const pid = wholeNumber(field("_PID"));
@@ -33,7 +33,7 @@ export function parseJournalLine(line: string): ReceivedEntry | undefined {
 }
 
 /** A value with control characters or invalid UTF-8 is a list of bytes, and a repeated field is a list of values. */
-function textOf(value: unknown): string | undefined {
+function decodeField(value: unknown): string | undefined {
   const single: unknown = Array.isArray(value) && typeof value[0] !== "number" ? value[0] : value;
   if (typeof single === "string") return single;
   const isBytes = Array.isArray(single) && single.every((each) => typeof each === "number");

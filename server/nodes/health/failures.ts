@@ -60,7 +60,7 @@ export function failedChecks(evidence: Evidence, before: readonly Failure[], now
 
 function symptomsOf({ problems, arrays, unmounted, isRequiredMount, waitingFor }: Evidence): Symptom[] {
   /** Returns undefined for a problem that does not fail its check. */
-  const textOf = ({ kind, subject, message }: NodeProblem): string | undefined => {
+  const failureMessage = ({ kind, subject, message }: NodeProblem): string | undefined => {
     if (kind === "gpu" || kind === "disk" || (kind === "check" && isOneOf(builtInChecks, subject)))
       return undefined;
     if (kind === "disk-space") return `${subject} is ${message}`;
@@ -70,7 +70,7 @@ function symptomsOf({ problems, arrays, unmounted, isRequiredMount, waitingFor }
     return `${subject} ${kind === "mount" ? "is not mounted" : "cannot be accessed"}`;
   };
   const ofProblem = (problem: NodeProblem): Symptom[] => {
-    const [check, text] = [checkBehind(problem), textOf(problem)];
+    const [check, text] = [checkBehind(problem), failureMessage(problem)];
     return check === undefined || text === undefined
       ? []
       : [{ check, text, isFileServer: problem.kind === "nfs" }];

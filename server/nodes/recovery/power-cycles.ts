@@ -210,7 +210,7 @@ export class PowerCycles {
         if (history.of(watch.node).attempts === undefined) this.#resets.release(watch.node);
       };
       this.#run(this.#recover(watch, watch.request.signal).finally(done), [watch]);
-    } else if (facts !== undefined) this.#lookForReset(watch, facts);
+    } else if (facts !== undefined) this.#checkForReset(watch, facts);
     const standing = this.standingOf(watch.node);
     if (standing === undefined) return;
     if (verdict?.kind === "give-up" && facts?.absence.hasGivenUp !== true) {
@@ -229,7 +229,7 @@ export class PowerCycles {
     return this.#resets.admit(node, facts.policy, this.#deps.history.nowMs) ? verdict : { kind: "queued" };
   }
 
-  #lookForReset(watch: Watch, facts: Facts): void {
+  #checkForReset(watch: Watch, facts: Facts): void {
     const { history } = this.#deps;
     if (!needsResetTime(facts, watch) || !this.#resets.isDue(watch.node, facts.policy, history.nowMs)) return;
     const read = async (): Promise<void> => {

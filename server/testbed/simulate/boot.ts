@@ -105,11 +105,11 @@ function* loadByHttp(machine: Machine, url: string): Walk {
 
 /** Returns the boot file of a reply: option 67 if present, otherwise the `file` field. */
 export function bootFileOf(packet: DhcpPacket): string {
-  return textOf(packet, option.bootFile) ?? packet.file;
+  return readTextOption(packet, option.bootFile) ?? packet.file;
 }
 
 function hasBootFile(packet: DhcpPacket): boolean {
-  return bootFileOf(packet) !== "" && textOf(packet, option.vendorClass) !== "HTTPClient";
+  return bootFileOf(packet) !== "" && readTextOption(packet, option.vendorClass) !== "HTTPClient";
 }
 
 /**
@@ -117,15 +117,17 @@ function hasBootFile(packet: DhcpPacket): boolean {
  * `HTTPClient` (UEFI 2.10 section 24.7.3).
  */
 function isHttpOffer(packet: DhcpPacket): boolean {
-  return textOf(packet, option.vendorClass)?.startsWith("HTTPClient") === true && bootFileOf(packet) !== "";
+  return (
+    readTextOption(packet, option.vendorClass)?.startsWith("HTTPClient") === true && bootFileOf(packet) !== ""
+  );
 }
 
 /** Returns the TFTP server as PXE firmware chooses it: `siaddr`, then an address in option 66, then the DHCP server. */
 function bootServerOf({ ack, server }: Address): Ipv4 {
   if (ack.siaddr !== noAddress) return ack.siaddr;
-  return parseIpv4(textOf(ack, option.tftpServer) ?? "") ?? server;
+  return parseIpv4(readTextOption(ack, option.tftpServer) ?? "") ?? server;
 }
 
-function textOf(packet: DhcpPacket, row: typeof option.bootFile): string | undefined {
+function readTextOption(packet: DhcpPacket, row: typeof option.bootFile): string | undefined {
   return unlessMalformed(() => readOption(packet.options, row));
 }

@@ -45,12 +45,14 @@ function* reportRoot(initrd: BootEnvironment): Walk<string> {
   }
   const files = readArchive(yield* post(initrd, "/overlay", "root", { report }));
   yield* note(listing(files), "files in the private part of the overlay");
-  const token = /"token": "([^"]+)"/.exec(textOf(files, "/provision/root/etc/provision/agent.json"))?.[1];
+  const token = /"token": "([^"]+)"/.exec(
+    readArchiveFile(files, "/provision/root/etc/provision/agent.json"),
+  )?.[1];
   if (token === undefined) throw new BootFailure("the private part of the overlay has no boot token");
   return token;
 }
 
-function textOf(files: readonly ArchiveFile[], wanted: string): string {
+function readArchiveFile(files: readonly ArchiveFile[], wanted: string): string {
   return Buffer.from(files.find(({ path }) => path === wanted)?.content ?? []).toString("utf8");
 }
 
@@ -73,7 +75,7 @@ function listing(files: readonly ArchiveFile[]): string {
 
 /** Parses `/provision/boot.env`, the file that the initrd's scripts source. */
 export function bootEnvironment(files: readonly ArchiveFile[]): BootEnvironment {
-  const text = textOf(files, "/provision/boot.env");
+  const text = readArchiveFile(files, "/provision/boot.env");
   const value = (name: string): string | undefined =>
     new RegExp(`^${name}=['"]?([^'"\\s]+)['"]?$`, "m").exec(text)?.[1];
   const [url, token] = [value("PROVISION_URL"), value("PROVISION_TOKEN")];
@@ -81,7 +83,7 @@ export function bootEnvironment(files: readonly ArchiveFile[]): BootEnvironment 
     throw new BootFailure("the overlay has no /provision/boot.env with PROVISION_URL and PROVISION_TOKEN");
   }
   const authority = value("PROVISION_AUTHORITY");
-  return { url, token, ...(authority === undefined ? {} : { authority: textOf(files, authority) }) };
+  return { url, token, ...(authority === undefined ? {} : { authority: readArchiveFile(files, authority) }) };
 }
 
 /** Sends a POST request to `path`, relative to the node's URL on the head, and returns the body of the response. */

@@ -29,7 +29,7 @@ export class TftpPort {
     this.#server = server;
     this.asked = asked;
     this.#socket.on("message", (bytes, peer) => this.#receive(bytes, peer));
-    this.#socket.on("error", (error) => this.#tell({ kind: "broken", message: error.message }));
+    this.#socket.on("error", (error) => this.#deliver({ kind: "broken", message: error.message }));
     this.#socket.bind({ address: localAddress, port: 0 });
   }
 
@@ -58,7 +58,7 @@ export class TftpPort {
   #send(bytes: Uint8Array, to: "server" | "transfer"): void {
     const { address, port } = this.#server;
     this.#socket.send(bytes, to === "server" ? port : (this.#peerPort ?? port), address, (error) => {
-      if (error !== null && !this.#closed) this.#tell({ kind: "broken", message: error.message });
+      if (error !== null && !this.#closed) this.#deliver({ kind: "broken", message: error.message });
     });
   }
 
@@ -67,13 +67,13 @@ export class TftpPort {
     this.#peerPort ??= peer.port;
     if (peer.port !== this.#peerPort) return;
     try {
-      this.#tell({ kind: "tftp", packet: decode(bytes) });
+      this.#deliver({ kind: "tftp", packet: decode(bytes) });
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
     }
   }
 
-  #tell(event: Event): void {
+  #deliver(event: Event): void {
     if (this.#take === undefined) this.#came.push(event);
     else this.#take(event);
   }

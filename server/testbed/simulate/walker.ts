@@ -70,7 +70,7 @@ class Rack {
       atMs: startedMs + (atMs[index] ?? 0),
     }));
     say({ line: "started", atMs: Math.round(performance.now()) });
-    const ticking = setInterval(() => this.#tellProgress(), progressMs);
+    const ticking = setInterval(() => this.#reportProgress(), progressMs);
     let next = 0;
     const worker = async (): Promise<void> => {
       for (let job = queue[next++]; job !== undefined; job = queue[next++]) {
@@ -81,7 +81,7 @@ class Rack {
     };
     await Promise.all(Array.from({ length: Math.min(concurrency, queue.length) }, worker));
     clearInterval(ticking);
-    this.#tellProgress();
+    this.#reportProgress();
     const { user, system } = process.cpuUsage();
     say({ line: "ended", atMs: Math.round(performance.now()), cpuMs: (user + system) / 1000 });
   }
@@ -117,7 +117,7 @@ class Rack {
     }
   }
 
-  #tellProgress(): void {
+  #reportProgress(): void {
     say({ line: "progress", started: this.#started, phases: this.#phases });
   }
 }

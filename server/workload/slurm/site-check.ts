@@ -17,17 +17,19 @@ type Deps = { cluster: SlurmCluster; catalog: ImageCatalog };
 
 /** Returns the errors in Slurm's files that can be found without Slurm and without a head. */
 export function slurmFileFaults(files: SiteFiles): ValidationError[] {
-  const textOf = (path: string): string => bytesOf(files.get(path) ?? { path }).toString();
+  const readSiteFile = (path: string): string => bytesOf(files.get(path) ?? { path }).toString();
   const layout = errorOf(() =>
     checkStoredFiles([...files.values()].filter(({ path }) => kindOf(path) === "slurm")),
   );
   return [
     ...(layout === undefined ? [] : [{ path: ["Slurm's files"], message: layout }]),
-    ...lineFaults("slurm.conf", textOf("slurm.conf"), (line) => {
+    ...lineFaults("slurm.conf", readSiteFile("slurm.conf"), (line) => {
       const reserved = reservedKeysIn(line);
       return reserved.length === 0 ? undefined : `${reserved.join(", ")} cannot be set`;
     }),
-    ...lineFaults("slurmdbd.conf", textOf("slurmdbd.conf"), (line) => errorOf(() => slurmdbdConf(line))),
+    ...lineFaults("slurmdbd.conf", readSiteFile("slurmdbd.conf"), (line) =>
+      errorOf(() => slurmdbdConf(line)),
+    ),
   ];
 }
 

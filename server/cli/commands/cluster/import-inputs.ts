@@ -85,7 +85,7 @@ function nestedInventories(directory: string, mostBytes: number): Source[] {
     visited.add(realpathSync(name));
     if (typeof found === "object") return (entriesOf(name) ?? []).flatMap(visit);
     bytes += found;
-    const text = bytes > mostBytes ? "" : textOf(name);
+    const text = bytes > mostBytes ? "" : readTextOrEmpty(name);
     return detectFormat(text)?.format === "ansible"
       ? [{ name, path: resolve(name), text, inventories: [resolve(directory)] }]
       : [];
@@ -94,7 +94,7 @@ function nestedInventories(directory: string, mostBytes: number): Source[] {
 }
 
 /** Returns no text for a binary file. */
-function textOf(name: string): string {
+function readTextOrEmpty(name: string): string {
   try {
     return decodeText(localFiles.read(name), name, { exact: false });
   } catch (error) {

@@ -76,7 +76,7 @@ async function rpmHeader(handle: FileHandle): Promise<PackageHeader | undefined>
   if ((await bytesAt(handle, 0, rpm.leadBytes))?.readUInt32BE() !== rpm.leadMagic) return undefined;
   const signatures = await rpmSection(handle, rpm.leadBytes);
   const main = signatures && (await rpmSection(handle, Math.ceil(signatures.end / 8) * 8));
-  const [name, version] = [main?.textOf(rpm.nameTag), main?.textOf(rpm.versionTag)];
+  const [name, version] = [main?.readStringTag(rpm.nameTag), main?.readStringTag(rpm.versionTag)];
   return name === undefined || version === undefined ? undefined : { name, version };
 }
 
@@ -84,13 +84,13 @@ async function rpmHeader(handle: FileHandle): Promise<PackageHeader | undefined>
 async function rpmSection(
   handle: FileHandle,
   position: number,
-): Promise<{ end: number; textOf: (tag: number) => string | undefined } | undefined> {
+): Promise<{ end: number; readStringTag: (tag: number) => string | undefined } | undefined> {
   const sizes = await bytesAt(handle, position, 16);
   if (sizes?.readUInt32BE() !== rpm.headerMagic) return undefined;
   const indexBytes = sizes.readUInt32BE(8) * 16;
   const body = await bytesAt(handle, position + 16, indexBytes + sizes.readUInt32BE(12));
   if (body === undefined) return undefined;
-  const textOf = (tag: number): string | undefined => {
+  const readStringTag = (tag: number): string | undefined => {
     for (let entry = 0; entry < indexBytes; entry += 16) {
       if (body.readUInt32BE(entry) !== tag) continue;
       const start = indexBytes + body.readUInt32BE(entry + 8);
@@ -98,5 +98,5 @@ async function rpmSection(
     }
     return undefined;
   };
-  return { end: position + 16 + body.length, textOf };
+  return { end: position + 16 + body.length, readStringTag };
 }

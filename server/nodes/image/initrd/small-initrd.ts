@@ -30,7 +30,7 @@ export async function splitInitrd(bytes: Buffer): Promise<WholeInitrd> {
   const [first, last] = [starts[0], starts.at(-1)];
   if (first === last) throw new AppError("invalid", "it has no separate archive of modules");
   const { files } = readNewcArchive(await promisify(zstdDecompress)(bytes.subarray(last)));
-  const text = (place: string): string => textOf(files.find(({ path }) => path === place));
+  const text = (place: string): string => decodeLatin1(files.find(({ path }) => path === place));
   const directory = files.find(({ path }) => path.endsWith("/modules.dep"))?.path.replace(/\/[^/]+$/, "");
   if (directory === undefined || text(firmwareListPlace) === "")
     throw new AppError("invalid", "its last archive has no list of modules and firmware");
@@ -91,7 +91,7 @@ export async function smallInitrd(
   const withoutSoftDependencies = (file: CpioFile): CpioFile =>
     textFile(
       file.path,
-      textOf(file).replaceAll(/^[ \t]*softdep\s+(\S+).*\n/gm, (line, name: string) =>
+      decodeLatin1(file).replaceAll(/^[ \t]*softdep\s+(\S+).*\n/gm, (line, name: string) =>
         omitted.has(moduleName(name)) ? "" : line,
       ),
     );
@@ -146,7 +146,7 @@ function endOfFrame(bytes: Buffer, start: number): number {
   return end;
 }
 
-function textOf(file: CpioFile | undefined): string {
+function decodeLatin1(file: CpioFile | undefined): string {
   return Buffer.from(file?.content ?? []).toString("latin1");
 }
 

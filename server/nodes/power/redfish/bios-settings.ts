@@ -14,7 +14,7 @@ export async function readBiosSettings(system: unknown, resources: Resources): P
     .filter(([name, value]) => value !== null && !secretName.test(name))
     .map(([name, value]) => ({
       name: clipped(name.trim(), most.text),
-      value: clipped(textOf(value), most.text),
+      value: clipped(formatSetting(value), most.text),
     }));
   if (settings.length === 0) throw refused("the BMC lists no BIOS settings");
   if (settings.length > most.settings) resources.omit(`only the first ${most.settings} settings were read`);
@@ -22,7 +22,7 @@ export async function readBiosSettings(system: unknown, resources: Resources): P
 }
 
 /** The schema allows only simple values, but some BMCs send a list, or an object that also has the default and the choices. */
-function textOf(setting: unknown): string {
+function formatSetting(setting: unknown): string {
   const [, value = setting] =
     Object.entries(Object(setting) as object).find(([key]) => /^(?:current_?)?value$/i.test(key)) ?? [];
   if (typeof value === "string") return value.trim();

@@ -39,7 +39,7 @@ export function* writeClusterInSteps(
   const shown = yield* mapInSteps(nodes, (node) => (secrets ? node : withoutIdentity(node, hidden)));
   const sorted = [...groups].sort((one, other) => naturalOrder(one.name, other.name));
   return [
-    textOf(new Map([["version", clusterFileVersion]])),
+    formatYaml(new Map([["version", clusterFileVersion]])),
     yield* sectionText("groups", sorted, (group) => [group.name, groupEntry(group, hidden)]),
     yield* sectionText("nodes", yield* foldNodes(shown), (run) => [run.range, nodeEntry(run)]),
     yield* sectionText("services", services, ({ name, ...fields }) => [
@@ -57,7 +57,7 @@ function* sectionText<T>(
 ): Steps<string> {
   const heading = `${key}:\n`;
   const pieces = yield* mapInSteps(inBatches(items, 10), (batch) =>
-    textOf(new Map([[key, new Map(batch.map(entryOf))]])).slice(heading.length),
+    formatYaml(new Map([[key, new Map(batch.map(entryOf))]])).slice(heading.length),
   );
   return items.length === 0 ? "" : heading + pieces.join("");
 }
@@ -156,7 +156,7 @@ function optionEntry(option: DhcpOption): readonly [string, string | readonly st
   return [name, isSame ? items : value];
 }
 
-function textOf(file: ReadonlyMap<string, unknown>): string {
+function formatYaml(file: ReadonlyMap<string, unknown>): string {
   const document = new Document(file, { aliasDuplicateObjects: false });
   visit(document, (_, node, path) => {
     if (isScalar(node) && typeof node.value === "string" && !isPlainText(node.value))

@@ -4,7 +4,7 @@ import type { Context } from "../../../../agent/migration/context.ts";
 import { type CpuFeatures, parseCpuFeatures } from "../../../../agent/migration/cpu-features.ts";
 import { IncomingMove } from "../../../../agent/migration/incoming.ts";
 import { loopback } from "../../../../agent/migration/loopback.ts";
-import { isTooOld, moveMessage, type Offer, textOf } from "../../../../agent/migration/protocol.ts";
+import { decodeUtf8, isTooOld, moveMessage, type Offer } from "../../../../agent/migration/protocol.ts";
 import { testMember } from "../../../support/cluster/peer-pair.ts";
 
 const cpu = (flags: string) =>
@@ -46,7 +46,8 @@ async function offer(
   const [source, target] = loopback(testMember(1));
   void new IncomingMove(context as Context, { ...usual, ...fields } as Offer, target, testMember(1));
   const reply = await new Promise<string>((resolve) => {
-    source.onMessage = (type, bytes) => resolve(type === moveMessage.accepted ? "accepted" : textOf(bytes));
+    source.onMessage = (type, bytes) =>
+      resolve(type === moveMessage.accepted ? "accepted" : decodeUtf8(bytes));
   });
   return [reply, slots];
 }

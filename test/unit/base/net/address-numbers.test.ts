@@ -29,7 +29,7 @@ test("an IPv4 address is its own number, and stands in the structure as the netw
   ipv4Numbers.write(words, 1, ipv4ToNumber(address), 0x1234);
   assert.equal(Buffer.from(words.buffer).subarray(4, 12).toString("hex"), "020012340a4d00c9");
   assert.equal(ipv4Numbers.read(words, 1), ipv4ToNumber(address));
-  assert.equal(ipv4Numbers.textOf(ipv4ToNumber(address)), address);
+  assert.equal(ipv4Numbers.format(ipv4ToNumber(address)), address);
   assert.equal(numbersFor(address), ipv4Numbers);
 });
 
@@ -46,7 +46,7 @@ test("an IPv6 address has one number for as long as it is remembered, and comes 
         assert.ok(number >= 2 ** 32, "no IPv4 address");
         assert.equal(numbers.read(name, 0), number);
         assert.notEqual(numbers.read(nameOf(bytes, link + 1), 0), number);
-        assert.equal(numbers.textOf(number), ipv6FromBytes(bytes));
+        assert.equal(numbers.format(number), ipv6FromBytes(bytes));
         const written = new Uint32Array(9);
         numbers.write(written, 2, number, port);
         const expected = Buffer.from(name.buffer);
@@ -65,7 +65,7 @@ test("made-up addresses have bounded room: the oldest is forgotten, and nothing 
   const words = new Uint32Array(7).fill(1);
   numbers.write(words, 0, first, 69);
   assert.deepEqual([...words], [0, 0, 0, 0, 0, 0, 0]);
-  assert.equal(numbers.textOf(first), "::");
-  assert.equal(numbers.textOf(second), parseIpv6("::2"));
+  assert.equal(numbers.format(first), "::");
+  assert.equal(numbers.format(second), parseIpv6("::2"));
   assert.notEqual(numbers.read(nameOf(wordOf(1)), 0), first);
 });
