@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { json, Router, type Request } from "express";
+import { json, Router, type Request, type Response } from "express";
 import { type PhaseReport, rebootHeader } from "../../../common/contract.ts";
 import { heartbeatsHeader } from "../../../common/heartbeat.ts";
 import { membersHeader } from "../../../common/membership.ts";
@@ -55,148 +55,171 @@ export type NodeRouteDeps = {
   log: Log;
 };
 
-/** Returns the routes on which nodes report to the head (common/contract.ts). Every request is authenticated. */
+/** Returns the routes on which nodes report to the head (common/contract.ts). Every handler authenticates its request first. */
 export function nodeRoutes(deps: NodeRouteDeps): Router {
   const router = Router({ caseSensitive: true });
-  const body = json({ limit: "256kb" });
-  const { memberList } = deps.registry;
-  const memberListQueue = new SendQueue();
-
-  router.post("/node/:id/phase", body, (request, response) => {
-    const { node, proof } = senderOf(deps, request);
-    if (proof === "nothing")
-      throw refusal(deps, request, node, "a phase report with an invalid token or credential");
-    const report = checked(phaseReportSchema, request.body);
-    if (proof === "boot-id") requireInitrdPhase(report);
-    const reboot = deps.nodeReports.phase(node, report);
-    if (reboot !== undefined) response.set(rebootHeader, reboot);
-    response.status(204).end();
-  });
-
-  router.post("/node/:id/tpm-challenge", json({ limit: "2kb" }), (request, response) => {
-    const { node, ...caller } = initrdOf(deps, request);
-    const evidence = Buffer.from(checked(tpmChallengeRequestSchema, request.body).evidence, "base64");
-    response.type("text").send(`${deps.identities.challenge(node, caller, evidence)}\n`);
-  });
-
-  router.post("/node/:id/overlay", json({ limit: "16kb" }), async (request, response) => {
-    const { node, ...caller } = initrdOf(deps, request);
-    const { report, identity } = checked(overlayRequestSchema, request.body);
-    if (report !== undefined) deps.nodeReports.phase(node, requireInitrdPhase(report));
-    const archive = await deps.overlays.forInitrd(node, { ...caller, identity });
-    const sending = { transfers: deps.transfers, nowMs: deps.clock.nowMs(), onSent: () => undefined };
-    sendBytes(request, response, memoryFile(archive), sending);
-  });
-
-  router.post("/node/:id/credential", body, async (request, response) => {
-    const { node, bearer, proof } = senderOf(deps, request);
-    const { credentialDigest } = checked(credentialRequestSchema, request.body);
-    if (
-      !(await deps.nodeReports.exchangeToken(node, bearer, proof, credentialDigest, clientAddress(request)))
-    )
-      throw refusal(deps, request, node, "a boot token that is invalid or already used");
-    // A database that was restored from a backup may have missed the node's boot.
-    if (isEncrypted(request)) await deps.exchanges.recordTls(node);
-    response.status(204).end();
-  });
-
-  router.post("/node/:id/report", body, async (request, response) => {
-    const { node } = memberOf(deps, request);
-    const report = checked(nodeReportSchema, request.body);
-    const { membersVersion, filesVersion, reboot, hasTask } = await deps.nodeReports.report(
-      node,
-      report,
-      clientAddress(request),
-    );
-    response.set(membersHeader, membersVersion);
-    const offer = deps.heartbeats.offerFor(node.id);
-    if (offer !== undefined) response.set(heartbeatsHeader, offer);
-    if (filesVersion !== undefined) response.set(updatesHeader, filesVersion);
-    if (hasTask) response.set(taskHeader, "1");
-    if (reboot !== undefined) response.set(rebootHeader, reboot);
-    response.status(204).end();
-  });
-
-  router.post("/node/:id/incidents", body, async (request, response) => {
-    const { node } = memberOf(deps, request);
-    const isStored = await deps.nodeReports.incidents(node, checked(incidentBatchSchema, request.body));
-    response.status(isStored ? 204 : 429).end();
-  });
-
-  router.post("/node/:id/task", body, (request, response) => {
-    const { node } = memberOf(deps, request);
-    if (!deps.access.isNode(node, { address: clientAddress(request) }))
-      throw refusal(deps, request, node, "a request for a task from another address than the node's");
-    const task = deps.nodeReports.task(
-      node,
-      isEncrypted(request),
-      checked(taskRequestSchema, request.body ?? {}),
-    );
-    if (task === undefined) response.status(204).end();
-    else response.json(task);
-  });
-
-  router.post("/node/:id/task-result", body, (request, response) => {
-    const { node } = memberOf(deps, request);
-    deps.nodeReports.taskResult(node, checked(taskOutcomeSchema, request.body));
-    response.status(204).end();
-  });
-
-  router.post("/node/:id/next-boot", body, async (request, response) => {
-    const { node } = memberOf(deps, request);
-    deps.access.requireAddress(node, { address: clientAddress(request) }, "script");
-    response.json(await deps.nodeReports.nextBoot(node, checked(nextBootRequestSchema, request.body)));
-  });
-
-  router.post("/node/:id/certificate", body, async (request, response) => {
-    const { node, bearer } = memberOf(deps, request);
-    const sent = checked(certificateRequestSchema, request.body);
-    const credentialDigest = createHash("sha256").update(bearer).digest("hex");
-    const asked = { ...sent, credentialDigest, nowMs: deps.clock.nowMs() };
-    const certified = await deps.registry.certify(node, asked);
-    const limitError = certified === undefined ? deps.registry.limitError(node.id) : undefined;
-    if (limitError !== undefined) throw new AppError("conflict", limitError);
-    if (certified === undefined)
-      throw refusal(
-        deps,
-        request,
-        node,
-        "a certificate request with an invalid key, or with a second key for the same credential",
-      );
-    response.json(certified);
-  });
-
-  router.get("/node/:id/members", async (request, response) => {
-    memberOf(deps, request);
-    const { have } = request.query;
-    const nowMs = deps.clock.nowMs();
-    const list = await (typeof have === "string" ? memberList.since(have, nowMs) : memberList.whole(nowMs));
-    response.type("json").set("Content-Length", String(list.length));
-    // The only failure is a broken connection, after which the agent repeats its request.
-    await memberListQueue.send([list], response, request.socket).catch(() => undefined);
-  });
-
-  router.post("/node/:id/wipe", body, async (request, response) => {
-    const { node, proof, bearer } = senderOf(deps, request);
-    const ofThisBoot = proof === "boot-token" || proof === "spent-token";
-    const asked = checked(wipeRequestSchema, request.body);
-    if (!ofThisBoot || !(await deps.nodeReports.beginWipe(node, { ...asked, token: bearer })))
-      throw refusal(
-        deps,
-        request,
-        node,
-        "a wipe request that is already used or does not belong to the node's current boot",
-      );
-    response.status(204).end();
-  });
+  const post = (path: string, handle: Handler, limit = "256kb"): void => {
+    router.post(path, json({ limit }), (request, response) => handle(deps, request, response));
+  };
+  post("/node/:id/phase", recordPhase);
+  post("/node/:id/tpm-challenge", sendTpmChallenge, "2kb");
+  post("/node/:id/overlay", sendOverlay, "16kb");
+  post("/node/:id/credential", exchangeToken);
+  post("/node/:id/report", recordReport);
+  post("/node/:id/incidents", recordIncidents);
+  post("/node/:id/task", sendTask);
+  post("/node/:id/task-result", recordTaskResult);
+  post("/node/:id/next-boot", sendNextBoot);
+  post("/node/:id/certificate", issueCertificate);
+  post("/node/:id/wipe", beginWipe);
+  const queue = new SendQueue();
+  router.get("/node/:id/members", (request, response) => sendMemberList(deps, queue, request, response));
   return router;
+}
+
+type Handler = (deps: NodeRouteDeps, request: Request, response: Response) => void | Promise<void>;
+
+function recordPhase(deps: NodeRouteDeps, request: Request, response: Response): void {
+  const { node, proof } = authenticate(deps, request);
+  if (proof === "nothing")
+    throw refusal(deps, request, node, "a phase report with an invalid token or credential");
+  const report = checked(phaseReportSchema, request.body);
+  if (proof === "boot-id") requireInitrdPhase(report);
+  const reboot = deps.nodeReports.phase(node, report);
+  if (reboot !== undefined) response.set(rebootHeader, reboot);
+  response.status(204).end();
+}
+
+function sendTpmChallenge(deps: NodeRouteDeps, request: Request, response: Response): void {
+  const { node, ...caller } = authenticateInitrd(deps, request);
+  const evidence = Buffer.from(checked(tpmChallengeRequestSchema, request.body).evidence, "base64");
+  response.type("text").send(`${deps.identities.challenge(node, caller, evidence)}\n`);
+}
+
+async function sendOverlay(deps: NodeRouteDeps, request: Request, response: Response): Promise<void> {
+  const { node, ...caller } = authenticateInitrd(deps, request);
+  const { report, identity } = checked(overlayRequestSchema, request.body);
+  if (report !== undefined) deps.nodeReports.phase(node, requireInitrdPhase(report));
+  const archive = await deps.overlays.forInitrd(node, { ...caller, identity });
+  const sending = { transfers: deps.transfers, nowMs: deps.clock.nowMs(), onSent: () => undefined };
+  sendBytes(request, response, memoryFile(archive), sending);
+}
+
+async function exchangeToken(deps: NodeRouteDeps, request: Request, response: Response): Promise<void> {
+  const { node, bearer, proof } = authenticate(deps, request);
+  const { credentialDigest } = checked(credentialRequestSchema, request.body);
+  const address = clientAddress(request);
+  const isExchanged = await deps.nodeReports.exchangeToken(node, bearer, proof, credentialDigest, address);
+  if (!isExchanged) throw refusal(deps, request, node, "a boot token that is invalid or already used");
+  // The boot has recorded that the node uses TLS, but a database that was restored from a backup may lack that record.
+  if (isEncrypted(request)) await deps.exchanges.recordTls(node);
+  response.status(204).end();
+}
+
+async function recordReport(deps: NodeRouteDeps, request: Request, response: Response): Promise<void> {
+  const { node } = authenticateAgent(deps, request);
+  const report = checked(nodeReportSchema, request.body);
+  const { membersVersion, filesVersion, reboot, hasTask } = await deps.nodeReports.report(
+    node,
+    report,
+    clientAddress(request),
+  );
+  response.set(membersHeader, membersVersion);
+  const offer = deps.heartbeats.offerFor(node.id);
+  if (offer !== undefined) response.set(heartbeatsHeader, offer);
+  if (filesVersion !== undefined) response.set(updatesHeader, filesVersion);
+  if (hasTask) response.set(taskHeader, "1");
+  if (reboot !== undefined) response.set(rebootHeader, reboot);
+  response.status(204).end();
+}
+
+async function recordIncidents(deps: NodeRouteDeps, request: Request, response: Response): Promise<void> {
+  const { node } = authenticateAgent(deps, request);
+  const isStored = await deps.nodeReports.incidents(node, checked(incidentBatchSchema, request.body));
+  response.status(isStored ? 204 : 429).end();
+}
+
+function sendTask(deps: NodeRouteDeps, request: Request, response: Response): void {
+  const { node } = authenticateAgent(deps, request);
+  if (!deps.access.isNode(node, { address: clientAddress(request) }))
+    throw refusal(deps, request, node, "a request for a task from another address than the node's");
+  const task = deps.nodeReports.task(
+    node,
+    isEncrypted(request),
+    checked(taskRequestSchema, request.body ?? {}),
+  );
+  if (task === undefined) response.status(204).end();
+  else response.json(task);
+}
+
+function recordTaskResult(deps: NodeRouteDeps, request: Request, response: Response): void {
+  const { node } = authenticateAgent(deps, request);
+  deps.nodeReports.taskResult(node, checked(taskOutcomeSchema, request.body));
+  response.status(204).end();
+}
+
+async function sendNextBoot(deps: NodeRouteDeps, request: Request, response: Response): Promise<void> {
+  const { node } = authenticateAgent(deps, request);
+  deps.access.requireAddress(node, { address: clientAddress(request) }, "script");
+  response.json(await deps.nodeReports.nextBoot(node, checked(nextBootRequestSchema, request.body)));
+}
+
+async function issueCertificate(deps: NodeRouteDeps, request: Request, response: Response): Promise<void> {
+  const { node, bearer } = authenticateAgent(deps, request);
+  const sent = checked(certificateRequestSchema, request.body);
+  const credentialDigest = createHash("sha256").update(bearer).digest("hex");
+  const certified = await deps.registry.certify(node, {
+    ...sent,
+    credentialDigest,
+    nowMs: deps.clock.nowMs(),
+  });
+  const limitError = certified === undefined ? deps.registry.limitError(node.id) : undefined;
+  if (limitError !== undefined) throw new AppError("conflict", limitError);
+  if (certified === undefined)
+    throw refusal(
+      deps,
+      request,
+      node,
+      "a certificate request with an invalid key, or with a second key for the same credential",
+    );
+  response.json(certified);
+}
+
+async function sendMemberList(
+  deps: NodeRouteDeps,
+  queue: SendQueue,
+  request: Request,
+  response: Response,
+): Promise<void> {
+  authenticateAgent(deps, request);
+  const { memberList } = deps.registry;
+  const { have } = request.query;
+  const nowMs = deps.clock.nowMs();
+  const list = await (typeof have === "string" ? memberList.since(have, nowMs) : memberList.whole(nowMs));
+  response.type("json").set("Content-Length", String(list.length));
+  // The only failure is a broken connection, after which the agent repeats its request.
+  await queue.send([list], response, request.socket).catch(() => undefined);
+}
+
+async function beginWipe(deps: NodeRouteDeps, request: Request, response: Response): Promise<void> {
+  const { node, proof, bearer } = authenticate(deps, request);
+  const hasBootToken = proof === "boot-token" || proof === "spent-token";
+  const wipe = checked(wipeRequestSchema, request.body);
+  if (!hasBootToken || !(await deps.nodeReports.beginWipe(node, { ...wipe, token: bearer })))
+    throw refusal(
+      deps,
+      request,
+      node,
+      "a wipe request that is already used or does not belong to the node's current boot",
+    );
+  response.status(204).end();
 }
 
 /** Maximum number of characters of an untrusted value in the log. */
 const maxLoggedLength = 64;
 
 /** Authenticates a request. @throws AppError "forbidden" for an unknown node, or a boot token from another client */
-function senderOf(
+function authenticate(
   deps: NodeRouteDeps,
   request: Request,
 ): { node: ClusterNode; bearer: string; proof: Proof } {
@@ -210,13 +233,13 @@ function senderOf(
   const [first] = nodes;
   // Both cases get the same response, so an unauthenticated client cannot discover which nodes exist.
   if (first === undefined || bearer === undefined) {
-    const asked = {
+    const fields = {
       id: id.slice(0, maxLoggedLength),
       path: request.path.slice(-maxLoggedLength),
       ip: address,
     };
     deps.refusals.warn(
-      asked,
+      fields,
       first === undefined
         ? "rejected a request for an unknown node"
         : "rejected a request without a credential",
@@ -245,15 +268,15 @@ function senderOf(
 }
 
 /** Authenticates a request that needs the credential of the node's current boot. */
-function memberOf(deps: NodeRouteDeps, request: Request): { node: ClusterNode; bearer: string } {
-  const sender = senderOf(deps, request);
+function authenticateAgent(deps: NodeRouteDeps, request: Request): { node: ClusterNode; bearer: string } {
+  const sender = authenticate(deps, request);
   if (sender.proof === "credential") return sender;
   throw refusal(deps, request, sender.node, "a credential that does not match the node's current boot");
 }
 
-/** Checks a request of a node's initrd: it uses TLS, has the ID of the current boot and the node's address, and the node is silent. */
-function initrdOf(deps: NodeRouteDeps, request: Request): InitrdCaller & { node: ClusterNode } {
-  const { node, bearer, proof } = senderOf(deps, request);
+/** Authenticates a node's initrd. It must use TLS, the current boot ID and the node's address, and no agent may be reporting. */
+function authenticateInitrd(deps: NodeRouteDeps, request: Request): InitrdCaller & { node: ClusterNode } {
+  const { node, bearer, proof } = authenticate(deps, request);
   const address = clientAddress(request);
   if (proof === "boot-id") return { node, bootId: bearer, address };
   const error = refusal(deps, request, node, "a request without TLS, or for a boot that is not current");
