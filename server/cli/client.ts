@@ -25,7 +25,7 @@ type Items<Key extends PageRouteKey | LogRouteKey> = RouteResponse<Key>["items"]
 type LogRouteKey = "GET /api/v1/events" | "GET /api/v1/history";
 
 /** A head that does not respond for this long has hung. Adding thousands of nodes takes only seconds. */
-const silenceMs = 120_000;
+const responseLimitMs = 120_000;
 
 /** The user and command that the history records for a change. */
 export type Author = { user?: string; command?: string };
@@ -46,28 +46,19 @@ export class HeadClient {
     this.#author = author;
   }
 
-  /** Subscribes to an event route. Yields the events from the moment this resolves until the head stops. */
-  async follow<Key extends EventRouteKey>(
-    key: Key,
-    ...[request]: RequestArguments<Key>
-  ): Promise<AsyncIterable<RouteResponse<Key>>> {
-    const response = await this.#send(encodeRequest(key, request), this.#signal);
-    if (!isSuccess(response)) throw problemOf(response, await textOf(response));
-    return eventsOf<RouteResponse<Key>>(response);
-  }
-
   /** Calls a route: `head.call("GET /api/v1/why/:subject", { subject })`. @throws AppError as sent by the head */
   async call<Key extends JsonRouteKey>(
     key: Key,
     ...[request]: RequestArguments<Key>
   ): Promise<RouteResponse<Key>> {
-    const timeout = AbortSignal.timeout(silenceMs);
+    const timeout = AbortSignal.timeout(responseLimitMs);
     try {
       const signal = AbortSignal.any([this.#signal, timeout]);
-      return (await this.#json(encodeRequest(key, request), signal)) as RouteResponse<Key>;
+      return (await this.#requestJson(encodeRequest(key, request), signal)) as RouteResponse<Key>;
     } catch (error) {
-      if (!timeout.aborted || this.#signal.aborted) throw error;
-      throw new AppError("unavailable", `the head did not respond within ${silenceMs / 1000} s`, {
+      const timedOut = timeout.aborted && !this.#signal.aborted;
+      if (!timedOut) throw error;
+      throw new AppError("unavailable", `the head did not respond within ${responseLimitMs / 1000} s`, {
         cause: error,
       });
     }
@@ -78,20 +69,12 @@ export class HeadClient {
     key: Key,
     ...[request]: RequestArguments<Key>
   ): Promise<RouteResponse<Key>> {
-    return (await this.#json(encodeRequest(key, request), this.#signal)) as RouteResponse<Key>;
-  }
-
-  async #json(request: HttpRequest, signal: AbortSignal): Promise<unknown> {
-    const response = await this.#send(request, signal);
-    const body = await textOf(response);
-    const value = isSuccess(response) ? parseObject(body) : undefined;
-    if (value === undefined) throw problemOf(response, body);
-    return value;
+    return (await this.#requestJson(encodeRequest(key, request), this.#signal)) as RouteResponse<Key>;
   }
 
   /**
    * Returns a whole list. If it is longer than one page, it is requested again in a single response, because a change
-   * between two pages would skip or repeat items. Only that request needs a head of this release.
+   * between two pages would skip or repeat items. The first page is requested because an older head cannot send all at once.
    */
   async list<Key extends PageRouteKey>(key: Key, filter?: RouteRequest<Key>): Promise<Items<Key>> {
     const page = await this.call<PageRouteKey>(key, { ...filter, limit: limits.pageItems });
@@ -116,18 +99,28 @@ export class HeadClient {
     return items as Items<Key>;
   }
 
+  /** Subscribes to an event route. Yields the events from the moment this resolves until the head stops. */
+  async follow<Key extends EventRouteKey>(
+    key: Key,
+    ...[request]: RequestArguments<Key>
+  ): Promise<AsyncIterable<RouteResponse<Key>>> {
+    const response = await this.#send(encodeRequest(key, request), this.#signal);
+    if (!isSuccess(response)) throw decodeError(response, await readBody(response));
+    return readEvents<RouteResponse<Key>>(response);
+  }
+
+  async #requestJson(request: HttpRequest, signal: AbortSignal): Promise<unknown> {
+    const response = await this.#send(request, signal);
+    const body = await readBody(response);
+    const value = isSuccess(response) ? parseObject(body) : undefined;
+    if (value === undefined) throw decodeError(response, body);
+    return value;
+  }
+
   #send({ method, path, body }: HttpRequest, signal: AbortSignal): Promise<http.IncomingMessage> {
     const json = body === undefined ? undefined : JSON.stringify(body);
-    const { user, command } = this.#author;
-    const headers = {
-      ...(user === undefined ? {} : { "x-provision-user": headerText(user) }),
-      ...(command === undefined ? {} : { "x-provision-command": headerText(command) }),
-      ...(json === undefined
-        ? {}
-        : { "content-type": "application/json", "content-length": Buffer.byteLength(json) }),
-    };
     const target = this.#target;
-    const options = { method, path, headers, signal };
+    const options = { method, path, headers: requestHeaders(this.#author, json), signal };
     return new Promise((resolve, reject) => {
       const request =
         typeof target === "string"
@@ -135,7 +128,7 @@ export class HeadClient {
           : target.request(options, resolve);
       request.on("error", (error) => {
         if (signal.aborted) reject(error);
-        else if (typeof target === "string") reject(socketProblem(error, target) ?? headGone(error));
+        else if (typeof target === "string") reject(socketProblem(error, target) ?? connectionLost(error));
         else reject(target.problem(error));
       });
       request.end(json);
@@ -159,11 +152,22 @@ export function headListens(socket: string): Promise<boolean> {
   });
 }
 
-function headerText(text: string): string {
+function requestHeaders({ user, command }: Author, json: string | undefined): http.OutgoingHttpHeaders {
+  const headers: http.OutgoingHttpHeaders = {};
+  if (user !== undefined) headers["x-provision-user"] = asHeaderValue(user);
+  if (command !== undefined) headers["x-provision-command"] = asHeaderValue(command);
+  if (json !== undefined) {
+    headers["content-type"] = "application/json";
+    headers["content-length"] = Buffer.byteLength(json);
+  }
+  return headers;
+}
+
+function asHeaderValue(text: string): string {
   return text.replaceAll(/[^ -~]/g, "?").slice(0, 100);
 }
 
-function headGone(cause: unknown): AppError {
+function connectionLost(cause: unknown): AppError {
   return new AppError("unavailable", "lost the connection to the head; it may have stopped", {
     hint: "provision status",
     cause,
@@ -182,8 +186,8 @@ function encodeRequest(key: string, request: unknown): HttpRequest {
     return encodeURIComponent(value);
   });
   if (fieldsIn === "query") return { method, path: path + queryString([...fields]) };
-  const body = request === undefined ? {} : { body: Object.fromEntries(fields) };
-  return { method, path, ...body };
+  if (request === undefined) return { method, path };
+  return { method, path, body: Object.fromEntries(fields) };
 }
 
 /** Sends `true` as `1`, and omits `false` and undefined. */
@@ -201,33 +205,30 @@ function isSuccess(response: http.IncomingMessage): boolean {
   return response.statusCode !== undefined && response.statusCode < 300;
 }
 
-async function textOf(response: http.IncomingMessage): Promise<string> {
+async function readBody(response: http.IncomingMessage): Promise<string> {
   try {
     return await text(response);
   } catch (error) {
-    throw wasCut(error) ? headGone(error) : error;
+    throw isConnectionReset(error) ? connectionLost(error) : error;
   }
 }
 
 /** Returns true if the head closed the connection before the end of its response. */
-function wasCut(error: unknown): boolean {
+function isConnectionReset(error: unknown): boolean {
   return errnoOf(error) === "ECONNRESET";
 }
 
-function problemOf(response: http.IncomingMessage, body: string): AppError {
+/** The body of an error response. A release without /api/v1 sends `message` instead of problem details. */
+type ErrorBody = Partial<ProblemDetails> & { message?: string };
+
+/** Converts an error response to the error that the head threw. */
+function decodeError(response: http.IncomingMessage, body: string): AppError {
   if (response.statusCode === 431)
     return new AppError("invalid", "the request is too long for the head", {
       hint: "select fewer nodes at a time, or run the command on the head",
     });
-  const problem: Partial<ProblemDetails> & { message?: string } = parseObject(body) ?? {};
-  const { code = "", detail, errors = [], reason, hint } = problem;
-  // A release without /api/v1 sends `message` instead of problem details.
-  const lacksRoute = /^there is no [A-Z]+ \/api\/v1\//.test(detail ?? problem.message ?? "");
-  // Requests are typed from this release's routes, so only an older head can reject one of their fields as unknown.
-  if (
-    lacksRoute ||
-    errors.some(({ path, message }) => path.length === 1 && message === "is not a known field")
-  )
+  const problem: ErrorBody = parseObject(body) ?? {};
+  if (isFromOlderHead(problem))
     return new AppError(
       "not-found",
       "the running head is an older release that does not support this command",
@@ -236,16 +237,21 @@ function problemOf(response: http.IncomingMessage, body: string): AppError {
         reason: { code: "older-head" },
       },
     );
+  const { code = "", detail, errors = [], reason, hint } = problem;
   if (detail === undefined || !Object.hasOwn(exitStatusOf, code))
     return new AppError(
       "internal",
       `unexpected response from the head (HTTP ${response.statusCode}): ${body.slice(0, 200)}`,
     );
-  return new AppError(code as ErrorCode, detail, {
-    faults: errors,
-    reason,
-    ...(hint === undefined ? {} : { hint }),
-  });
+  return new AppError(code as ErrorCode, detail, { faults: errors, reason, hint });
+}
+
+/** Requests are typed from this release's routes, so only an older head can lack a route or reject a field as unknown. */
+function isFromOlderHead({ detail, message, errors = [] }: ErrorBody): boolean {
+  const lacksRoute = /^there is no [A-Z]+ \/api\/v1\//.test(detail ?? message ?? "");
+  return (
+    lacksRoute || errors.some((error) => error.path.length === 1 && error.message === "is not a known field")
+  );
 }
 
 function parseObject(body: string): object | undefined {
@@ -254,12 +260,13 @@ function parseObject(body: string): object | undefined {
 }
 
 /** Yields the data of server-sent events (WHATWG HTML, section 9.2). The head sends one `data:` line per event. */
-async function* eventsOf<Item>(response: http.IncomingMessage): AsyncGenerator<Item> {
+async function* readEvents<Item>(response: http.IncomingMessage): AsyncGenerator<Item> {
   try {
     for await (const line of createInterface({ input: response })) {
       if (line.startsWith("data:")) yield JSON.parse(line.slice("data:".length)) as Item;
     }
   } catch (error) {
-    if (!wasCut(error)) throw error; // A killed head ends the stream like one that stops.
+    // A head that is killed resets the connection, which counts as the end of the stream.
+    if (!isConnectionReset(error)) throw error;
   }
 }

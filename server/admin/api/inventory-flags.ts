@@ -65,37 +65,43 @@ export function storedErrors(errors: readonly ValidationError[]): ValidationErro
   return summarizeErrors(errors).map((error) => ({ path: error.path, message: flagMessage(error) }));
 }
 
+/** Parses flags into a request and sends it. `rejected` is the message that introduces the errors of an invalid request. */
 function submit<Request extends { dryRun?: boolean }>(
   parse: (report: Report) => Request,
   send: Send<Request>,
   rejected: string,
 ): Promise<FlagResult> {
-  const syntax = new ErrorList();
-  const request = parse(syntax.report);
-  const errors = syntax.list();
-  return flagResponse(
-    errors.length === 0 ? send(request) : rejectWithAll(errors, send({ ...request, dryRun: true }), rejected),
-  );
+  const errors = new ErrorList();
+  const request = parse(errors.report);
+  const syntaxErrors = errors.list();
+  if (syntaxErrors.length === 0) return flagResponse(send(request));
+  // A dry run checks the flags that could be parsed, so that the user sees all errors at once.
+  return flagResponse(throwAllErrors(syntaxErrors, send({ ...request, dryRun: true }), rejected));
 }
 
-/** Throws the syntax errors together with the errors that a dry run finds in the rest of the request. */
-async function rejectWithAll(
-  syntax: readonly ValidationError[],
+/** Throws the syntax errors together with the errors that a dry run finds in the other fields. */
+async function throwAllErrors(
+  syntaxErrors: readonly ValidationError[],
   dryRun: Promise<unknown>,
   rejected: string,
 ): Promise<never> {
-  const found = await dryRun.then(
-    () => [],
-    (error: unknown) => {
-      if (error instanceof AppError && error.reason?.code === "invalid-values") return error.faults;
-      // An incomplete request may lack what the templates need.
-      if (error instanceof AppError && error.reason?.code === "template-errors") return [];
-      throw error;
-    },
-  );
-  const unparsed = new Set(syntax.map(({ path }) => path.join()));
-  const faults = [...syntax, ...found.filter(({ path }) => !unparsed.has(path.join()))];
-  throw new AppError("invalid", rejected, { faults });
+  const unparsedFields = new Set(syntaxErrors.map(({ path }) => path.join()));
+  const otherErrors = (await invalidValues(dryRun)).filter(({ path }) => !unparsedFields.has(path.join()));
+  throw new AppError("invalid", rejected, { faults: [...syntaxErrors, ...otherErrors] });
+}
+
+/** Returns the invalid values that the dry run of an incomplete request finds. */
+async function invalidValues(dryRun: Promise<unknown>): Promise<readonly ValidationError[]> {
+  try {
+    await dryRun;
+    return [];
+  } catch (error) {
+    if (!(error instanceof AppError)) throw error;
+    if (error.reason?.code === "invalid-values") return error.faults;
+    // A template may fail only because a field that could not be parsed is missing.
+    if (error.reason?.code === "template-errors") return [];
+    throw error;
+  }
 }
 
 async function mapErrors<T>(
@@ -106,12 +112,10 @@ async function mapErrors<T>(
     return await result;
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
-    const hint = flagHint(error);
-    const faults = convert(error.faults);
     throw new AppError(error.code, error.message, {
-      faults,
+      faults: convert(error.faults),
       reason: error.reason,
-      ...(hint === undefined ? {} : { hint }),
+      hint: flagHint(error),
       cause: error,
     });
   }
@@ -155,20 +159,20 @@ function flagError(error: ValidationError): { error: ValidationError; rank: numb
   const [kind, name, ...inNode] = error.path;
   const [field = "", ...rest] = kind === "node" ? inNode : error.path;
   const flag = kind === "node" && field === "settings" ? undefined : flagNames.get(field);
-  const last = fieldOrder.length;
-  if (flag === undefined) return { error, rank: last };
-  const place = field === "settings" && rest.length > 0 ? `${flag} ${pathText(rest)}` : flag;
+  const lastRank = fieldOrder.length;
+  if (flag === undefined) return { error, rank: lastRank };
+  const location = field === "settings" && rest.length > 0 ? `${flag} ${pathText(rest)}` : flag;
   const reason = kind === "node" ? inventoryReason(error) : undefined;
   // The flag does not identify the node, so the message of a conflict has to.
   if (reason?.code === "already-used" || reason?.code === "listed-twice") {
     const conflict =
       reason.code === "already-used" ? `is already used by ${reason.owner}` : "is listed twice";
-    return { error: { path: [place], message: `${reason.value} of ${name} ${conflict}` }, rank: last };
+    return { error: { path: [location], message: `${reason.value} of ${name} ${conflict}` }, rank: lastRank };
   }
-  return { error: { path: [place], message: inTextNotation(error) }, rank: fieldOrder.indexOf(field) };
+  return { error: { path: [location], message: inTextNotation(error) }, rank: fieldOrder.indexOf(field) };
 }
 
-/** Names the flag in advice that the use cases give in general terms. */
+/** Rewords the advice in an error so that it names a flag. The use cases cannot, because they also serve the API. */
 function flagMessage(error: Pick<ValidationError, "message" | "reason">): string {
   const reason = inventoryReason(error);
   if (reason?.code === "node-is-up") return "is up: shut it down first, or use --force";

@@ -12,20 +12,23 @@ import type { Author } from "../../state/store/history-store.ts";
 
 export type ChangeDeps = { inventory: Inventory; config?: { liveUpdates?: boolean | undefined } };
 
-type Request = { directory: Directory; dryRun: boolean; author: Author; warnings?: readonly string[] };
+type Options = { directory: Directory; dryRun: boolean; author: Author; warnings?: readonly string[] };
 
-/** Stores a validated change unless it is empty or a dry run, and describes it as a plan. Call it inside `exclusive`. */
-export async function carryOutChange(
+/**
+ * Describes a validated change as a plan, and commits it unless it is empty or a dry run. Call it inside `Inventory.exclusive`.
+ * The description comes first, because it compares with the stored inventory and the history records its lines.
+ */
+export async function commitAndDescribe(
   { inventory, config }: ChangeDeps,
   change: Change,
-  { directory, dryRun, author, warnings = [] }: Request,
+  { directory, dryRun, author, warnings = [] }: Options,
 ): Promise<Omit<ChangeResult, "changed" | "unchanged" | "failed">> {
   const differences = await inSlices(differencesOf(change, allFiles));
   const changes = [...differences.groups, ...differences.nodes, ...(differences.services ?? [])];
   const hasEffect = !changes.every(isEmptyDiff);
-  const all = await inSlices(effectsOf(hasEffect ? change : noChange, directory, inventory.isUp));
-  const effects = config?.liveUpdates === true ? withLiveUpdates(all) : all;
-  // A script's log must not get the files that it stores, so only a dry run shows their lines.
+  const allEffects = await inSlices(effectsOf(hasEffect ? change : noChange, directory, inventory.isUp));
+  const effects = config?.liveUpdates === true ? withLiveUpdates(allEffects) : allEffects;
+  // Only a dry run shows the content of files, so that it does not end up in the log of a script that stores them.
   const showsFiles = dryRun && changes.some(({ values }) => values.some(isFileContent));
   const lines = await inSlices(
     showsFiles
@@ -33,7 +36,8 @@ export async function carryOutChange(
       : planLines(hasEffect ? { ...differences, ...effects } : {}),
   );
   if (!dryRun && changes.length > 0) await inventory.commit(change, lines, author);
-  return { dryRun, lines, ...(warnings.length > 0 && { warnings }), changes, ...effects };
+  if (warnings.length === 0) return { dryRun, lines, changes, ...effects };
+  return { dryRun, lines, warnings, changes, ...effects };
 }
 
 function* linesWithDiffs(change: Change, directory: Directory, effects: ShownChange): Steps<string[]> {

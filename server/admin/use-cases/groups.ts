@@ -28,7 +28,7 @@ import { allGroup, lineagesOf } from "../../state/model/lineage.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import { type Group, nameError } from "../../state/model/node.ts";
 import type { Author } from "../../state/store/history-store.ts";
-import { carryOutChange, type ChangeDeps } from "./change-result.ts";
+import { commitAndDescribe, type ChangeDeps } from "./change-result.ts";
 
 type Deps = ChangeDeps & { frontend?: Pick<Frontend, "sync">; slurm?: SlurmCluster };
 
@@ -87,7 +87,7 @@ export class GroupUseCases {
       const change = await inSlices(replaceGroups(groups, undefined, directory));
       const rejected = `cannot remove the ${names.length === 1 ? "group" : "groups"} ${names.join(", ")}`;
       const warnings = await this.#checkReplacement(change, view, rejected);
-      const result = await carryOutChange(this.#deps, change, { directory, dryRun, author, warnings });
+      const result = await commitAndDescribe(this.#deps, change, { directory, dryRun, author, warnings });
       return { ...result, changed: names, unchanged: [], failed: [] };
     });
   }
@@ -106,7 +106,7 @@ export class GroupUseCases {
         throw new AppError("conflict", `the group ${newName} already exists`);
       const change = await inSlices(replaceGroups([group], newName, directory));
       const warnings = await this.#checkReplacement(change, view, rejected);
-      const result = await carryOutChange(this.#deps, change, { directory, dryRun, author, warnings });
+      const result = await commitAndDescribe(this.#deps, change, { directory, dryRun, author, warnings });
       if (!dryRun && change.savedServices.length > 0) await this.#deps.frontend?.sync();
       return { ...result, changed: [name], unchanged: [], failed: [] };
     });
@@ -131,9 +131,7 @@ export class GroupUseCases {
         report(["nodes"], `${nodes} would select other nodes; list each group by its whole name`);
     }
     errors.throwIfAny(rejected);
-    await this.#inventory.checkTemplates(change);
-    const warnings = await this.#inventory.checkFit(change);
-    await this.#inventory.checkServers(change);
+    const warnings = await this.#inventory.validate(change);
     const { slurm } = this.#deps;
     if (slurm === undefined) return warnings;
     return [
@@ -154,16 +152,14 @@ export class GroupUseCases {
     const isListEdit = listEdits.some((field) => request[field] !== undefined);
     const isUnchanged = isListEdit && isEmptyDiff(diffGroup(before, after, allFiles));
     const change = { ...noChange, savedGroups: isUnchanged ? [] : [{ before, after }] };
-    await this.#inventory.checkTemplates(change);
-    const fileWarnings = await this.#inventory.checkFit(change);
-    await this.#inventory.checkServers(change);
+    const fileWarnings = await this.#inventory.validate(change);
     const warnings = [
       ...ineffectiveFiles({ groups: [after], nodes: [] }),
       ...fileWarnings,
       ...removalWarnings(request, [{ before, after }], view.directory),
       ...(await bondWarningsOf(after, view)),
     ];
-    const result = await carryOutChange(this.#deps, change, {
+    const result = await commitAndDescribe(this.#deps, change, {
       directory: view.directory,
       dryRun,
       author,

@@ -3,7 +3,7 @@ import type { Site } from "../../standby/admission.ts";
 import { defaultTakeoverMs, ownEntry, readMembership } from "../../standby/membership.ts";
 import type { Pair } from "../../standby/pair.ts";
 import { removedError } from "../../standby/witness.ts";
-import { saidIps } from "../../state/inventory/free-addresses.ts";
+import { addressesInSettings } from "../../state/inventory/free-addresses.ts";
 import { addressError } from "../../state/inventory/validate/change.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
@@ -51,7 +51,7 @@ export class HeadUseCases {
       addressError: async (address) => {
         const node = directory.byIp(address);
         if (node !== undefined) return `${address} is the address of the node ${node.name}`;
-        if ((await inSlices(saidIps(directory.nodes(), directory))).has(address))
+        if ((await inSlices(addressesInSettings(directory.nodes(), directory))).has(address))
           return `${address} is in the settings of a node`;
         // A witness may be on any network.
         return networkOf(address, config.networks) && addressError(address, config);

@@ -1,10 +1,11 @@
-import { asNode, noChange } from "../../state/inventory/change.ts";
+import { asNode, type InventoryView, noChange } from "../../state/inventory/change.ts";
 import { allFiles, diffNode, isEmptyDiff } from "../../state/inventory/diff.ts";
-import { editNodes, newNodes } from "../../state/inventory/edit.ts";
+import { editNodes } from "../../state/inventory/edit.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
 import { copyOf } from "../../state/inventory/like-node.ts";
 import { removalWarnings } from "../../state/inventory/list-edits.ts";
 import { identityWarnings, machineWarnings } from "../../state/inventory/machines.ts";
+import { planNewNodes } from "../../state/inventory/new-nodes.ts";
 import { laneWarnings } from "../../state/inventory/port-ranges.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
@@ -17,10 +18,11 @@ import type { ChangeResult } from "../../state/model/responses/changes.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { nodeNamed, nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { Author } from "../../state/store/history-store.ts";
+import type { NewNode } from "../../state/store/node-store.ts";
 import { localBootWarnings } from "../../state/inventory/validate/local-boot.ts";
 import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { ineffectiveFiles } from "../../state/inventory/validate/ineffective-files.ts";
-import { carryOutChange, type ChangeDeps } from "./change-result.ts";
+import { commitAndDescribe, type ChangeDeps } from "./change-result.ts";
 import { checkRenumbering } from "../../state/inventory/renumbering.ts";
 
 /**
@@ -39,25 +41,22 @@ export class NodeUseCases {
   add(request: AddNodesRequest, author: Author): Promise<ChangeResult> {
     const { dryRun = false } = request;
     return this.#inventory.exclusive(async (view) => {
-      const added = await this.#inventory.withFreeAddresses(
-        () => newNodes(request, view),
-        (nodes) => (request.ip === undefined ? nodes.map(({ ip }) => ip) : []),
-      );
-      await this.#inventory.checkTemplates({ added });
-      const fileWarnings = await this.#inventory.checkFit({ added });
-      await this.#inventory.checkServers({ added });
-      const warnings = [
-        ...ineffectiveFiles({ groups: [], nodes: added }),
-        ...fileWarnings,
-        ...identityWarnings({ added }, view),
-        ...copyWarnings(request, view.directory),
-        ...laneWarnings(added.map((after) => ({ after }))),
-        ...(await inSlices(bondWarnings(await mapInSlices(added, asNode), view.directory, view.site))),
-      ];
-      const outcome = { directory: view.directory, dryRun, author, warnings };
-      const result = await carryOutChange(this.#deps, { ...noChange, added }, outcome);
+      const added = await this.#planWithFreeAddresses(request, view);
+      const validationWarnings = await this.#inventory.validate({ added });
+      const warnings = await newNodeWarnings(request, added, view, validationWarnings);
+      const options = { directory: view.directory, dryRun, author, warnings };
+      const result = await commitAndDescribe(this.#deps, { ...noChange, added }, options);
       return { ...result, changed: added.map(({ name }) => name), unchanged: [], failed: [] };
     });
+  }
+
+  /** Plans the new nodes. If the head chooses their addresses, it probes them, and plans again if a device replies. */
+  #planWithFreeAddresses(request: AddNodesRequest, view: InventoryView): Promise<NewNode[]> {
+    const headChoosesAddresses = request.ip === undefined;
+    return this.#inventory.withFreeAddresses(
+      () => planNewNodes(request, view),
+      (nodes) => (headChoosesAddresses ? nodes.map(({ ip }) => ip) : []),
+    );
   }
 
   update(request: UpdateNodesRequest, author: Author): Promise<ChangeResult> {
@@ -74,13 +73,11 @@ export class NodeUseCases {
         diff: diffNode(update.before, update.after, allFiles),
       }));
       const updated = edits.filter(({ diff }) => !isEmptyDiff(diff));
-      await this.#inventory.checkTemplates({ updated });
-      const fileWarnings = await this.#inventory.checkFit({ updated });
-      await this.#inventory.checkServers({ updated });
+      const validationWarnings = await this.#inventory.validate({ updated });
       const after = updated.map((update) => update.after);
       const warnings = [
         ...ineffectiveFiles({ groups: [], nodes: after }),
-        ...fileWarnings,
+        ...validationWarnings,
         ...(await inSlices(localBootWarnings(after, view.directory))),
         ...machineWarnings(updated, view.directory, this.#inventory.isUp),
         ...identityWarnings({ updated }, view),
@@ -89,9 +86,9 @@ export class NodeUseCases {
         ...removalWarnings(request, edits, view.directory),
         ...(await inSlices(bondWarnings(after, view.directory, view.site))),
       ];
-      const outcome = { directory: view.directory, dryRun, author, warnings };
+      const options = { directory: view.directory, dryRun, author, warnings };
       return {
-        ...(await carryOutChange(this.#deps, { ...noChange, updated }, outcome)),
+        ...(await commitAndDescribe(this.#deps, { ...noChange, updated }, options)),
         changed: updated.map(({ before }) => before.name),
         unchanged: edits.filter(({ diff }) => isEmptyDiff(diff)).map(({ before }) => before.name),
         failed: [],
@@ -110,7 +107,7 @@ export class NodeUseCases {
       await this.#inventory.checkTemplates({ removed });
       await this.#inventory.checkServers({ removed });
       return {
-        ...(await carryOutChange(this.#deps, { ...noChange, removed }, { directory, dryRun, author })),
+        ...(await commitAndDescribe(this.#deps, { ...noChange, removed }, { directory, dryRun, author })),
         changed: removed.map(({ name }) => name),
         unchanged: [],
         failed: kept.map(({ name }) => ({
@@ -121,6 +118,23 @@ export class NodeUseCases {
       };
     });
   }
+}
+
+/** Returns all warnings about new nodes, in the order in which they are printed. */
+async function newNodeWarnings(
+  request: AddNodesRequest,
+  added: readonly NewNode[],
+  view: InventoryView,
+  validationWarnings: readonly string[],
+): Promise<string[]> {
+  return [
+    ...ineffectiveFiles({ groups: [], nodes: added }),
+    ...validationWarnings,
+    ...identityWarnings({ added }, view),
+    ...copyWarnings(request, view.directory),
+    ...laneWarnings(added.map((after) => ({ after }))),
+    ...(await inSlices(bondWarnings(await mapInSlices(added, asNode), view.directory, view.site))),
+  ];
 }
 
 function copyWarnings({ like }: AddNodesRequest, directory: Directory): string[] {

@@ -87,7 +87,7 @@ export class AppError extends Error {
     message: string,
     options: {
       faults?: readonly ValidationError[];
-      hint?: string;
+      hint?: string | undefined;
       reason?: Reason | undefined;
       cause?: unknown;
     } = {},

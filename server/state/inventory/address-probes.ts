@@ -2,7 +2,7 @@ import { type Ipv4, ipv4FromNumber, ipv4ToNumber, isHostOf } from "../../base/li
 import type { Mac } from "../../base/lib/mac.ts";
 import { mapInSlices } from "../../base/lib/steps.ts";
 import { networkOf } from "../model/network.ts";
-import type { InventoryView } from "./change.ts";
+import type { InventoryView, Site } from "./change.ts";
 
 /** A device that has replied at an address. Its MAC address is unknown if it is behind a router. */
 export type Responder = { mac?: Mac };
@@ -12,7 +12,7 @@ export type ProbeAddresses = (ips: readonly Ipv4[]) => Promise<ReadonlyMap<Ipv4,
 
 /** Each round after a conflict probes twice as many further addresses, so a row of devices costs few rounds. */
 const firstLookAhead = 16;
-/** A router with proxy ARP may reply at every address. */
+/** The rounds are limited, because a router with proxy ARP may reply at every address. */
 const maxRounds = 6;
 
 /** Probes each address at most once while one change is planned. */
@@ -27,7 +27,7 @@ export class AddressProbes {
 
   readonly responderAt = (ip: Ipv4): Responder | undefined => this.#responders.get(ip);
 
-  /** Returns those of the addresses at which a device replies, unless they were probed before. */
+  /** Probes those of the addresses that were not probed before, and returns the ones at which a device replies. */
   async probe(ips: readonly Ipv4[]): Promise<Ipv4[]> {
     if (this.#probe === undefined) return [];
     const fresh = (await mapInSlices(ips, (ip) => (this.#probed.has(ip) ? [] : ip))).flat();
@@ -38,25 +38,30 @@ export class AddressProbes {
     return [...found.keys()];
   }
 
-  /** Runs `plan` again until no device replies at an address that it has chosen. `freeIps` avoids the devices that have been found. */
-  async avoiding<Plan>(
+  /** Runs `plan` again until no device replies at an address that it has chosen. The plan avoids the devices in `responderAt`. */
+  async planAroundDevices<Plan>(
     { site }: InventoryView,
     plan: () => Promise<Plan>,
-    chosenIn: (result: Plan) => readonly Ipv4[],
+    chosenAddresses: (result: Plan) => readonly Ipv4[],
   ): Promise<Plan> {
     for (let round = 0; ; round += 1) {
       const result = await plan();
-      const chosen = chosenIn(result);
-      const taken = round === maxRounds ? [] : await this.probe(chosen);
+      if (round === maxRounds) return result;
+      const chosen = chosenAddresses(result);
+      const taken = await this.probe(chosen);
       if (taken.length === 0) return result;
-      const lastOf = new Map(chosen.map((ip) => [networkOf(ip, site.networks)?.subnet, ipv4ToNumber(ip)]));
-      const length = taken.length + firstLookAhead * 2 ** round;
-      const next = [...lastOf].flatMap(([subnet, last]) =>
-        Array.from({ length }, (_, offset) => ipv4FromNumber(last + 1 + offset)).filter(
-          (ip) => subnet !== undefined && isHostOf(subnet, ip),
-        ),
-      );
-      await this.probe(next);
+      // The next plan will choose from the following addresses, so they are probed in advance.
+      await this.probe(followingAddresses(chosen, taken.length + firstLookAhead * 2 ** round, site));
     }
   }
+}
+
+/** Returns up to `count` addresses after the last chosen one in each subnet. */
+function followingAddresses(chosen: readonly Ipv4[], count: number, { networks }: Site): Ipv4[] {
+  const lastBySubnet = new Map(chosen.map((ip) => [networkOf(ip, networks)?.subnet, ipv4ToNumber(ip)]));
+  return [...lastBySubnet].flatMap(([subnet, last]) =>
+    Array.from({ length: count }, (_, offset) => ipv4FromNumber(last + 1 + offset)).filter(
+      (ip) => subnet !== undefined && isHostOf(subnet, ip),
+    ),
+  );
 }

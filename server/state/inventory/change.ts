@@ -16,7 +16,7 @@ import type { SiteFileUpdate } from "./site-file-change.ts";
 export type Site = {
   networks: readonly SiteNetwork[];
   address: Ipv4;
-  /** The own addresses of two heads and their witness. */
+  /** With a standby head: the fixed address of each head and of the witness. */
   memberAddresses?: readonly Ipv4[];
   management?: { address: Ipv4; subnet: Subnet; pool?: Network["pools"]; router?: Ipv4 };
   /** The switches that the head reads by SNMP, by name. */
@@ -47,7 +47,7 @@ export type InventoryView = {
   commandLineLength?: (node: ClusterNode, directory: Directory) => number;
   /** Returns the kernel arguments of an image, or of the default one, and those of the configuration. */
   baseArguments?: (image: string | undefined) => readonly string[];
-  /** In the order first seen. */
+  /** The unregistered machines that have contacted the head, in the order in which they were first seen. */
   discovered: readonly DiscoveredMachine[];
   nowMs: number;
   removedMachines?: Pick<RemovedMachines, "find" | "of">;
@@ -66,14 +66,14 @@ export type Change = {
   /** `before` is undefined for a new group. */
   savedGroups: readonly { before: Group | undefined; after: Group }[];
   removedGroups: readonly Group[];
-  /** Set if the only new group continues the only removed one. */
+  /** Set if the change renames a group: its only new group replaces its only removed one. */
   renamesGroup?: true;
   savedServices: readonly { before: HttpService | undefined; after: HttpService }[];
   removedServices: readonly HttpService[];
   siteFiles: readonly SiteFileUpdate[];
 };
 
-/** Lines of one change that the history keeps. */
+/** The maximum number of a change's lines that the history stores. */
 export const linesKept = 50;
 
 export const noChange: Change = {
@@ -92,7 +92,7 @@ export function asNode({ sshHostKey, ...node }: NewNode, at: number): ClusterNod
   return { ...node, sshPublicKey: sshHostKey.publicKey, id: -1 - at };
 }
 
-/** What was there before a change. */
+/** Returns the former state of everything that a change touches, which the history stores for a rollback. */
 export function* beforeOf(change: Change): Steps<Before> {
   const { added, updated, removed, savedGroups, removedGroups, savedServices, removedServices } = change;
   const former = [...updated.map(({ before }) => before), ...removed];
@@ -117,7 +117,7 @@ function formerNode({ id: _id, sshPublicKey: _key, ...node }: ClusterNode): Form
   return node;
 }
 
-/** `added n[1-3], removed n9, changed n4; groups changed: compute` */
+/** Returns the summary that the history shows, such as `added n[1-3], changed n4, changed group compute`. */
 export function summaryOf(change: Change): string {
   const { added, updated, removed, savedGroups, removedGroups, savedServices, removedServices } = change;
   const part = (word: string, names: readonly string[]): string[] =>

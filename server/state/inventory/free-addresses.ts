@@ -66,8 +66,8 @@ export function* freeIps(
   return chosen.filter((ip) => ip !== undefined);
 }
 
-/** The addresses that nodes have by their settings, besides their own. */
-export function* saidIps(
+/** Returns the addresses that settings give to nodes, in addition to the `ip` of each node. */
+export function* addressesInSettings(
   nodes: readonly Pick<ClusterNode, "groups" | "settings">[],
   directory: Pick<Directory, "lineage">,
 ): Steps<ReadonlySet<string>> {

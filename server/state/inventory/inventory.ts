@@ -5,35 +5,30 @@ import { filterInSteps, inSlices, mapInSlices, mapInSteps } from "../../base/lib
 import type { Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import { rejection, similarityKey } from "../model/inventory-errors.ts";
-import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode, SshHostKey } from "../model/node.ts";
 import { shortened } from "../model/plan-text.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import { secretPathsOf } from "../model/settings/secret-files.ts";
-import type { Settings } from "../model/settings/settings.ts";
+import type { EffectiveSettings, Settings } from "../model/settings/settings.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
-import type { NodeStore } from "../store/node-store.ts";
-import type { KeptRecords, LastBoot, RemovedMachines } from "../store/removed-machines.ts";
-import {
-  asNode,
-  beforeOf,
-  type Change,
-  type InventoryView,
-  linesKept,
-  noChange,
-  summaryOf,
-} from "./change.ts";
+import type { HistoryWrites, InventoryChange, NodeStore } from "../store/node-store.ts";
+import type { KeptRecords, LastBoot, Removal, RemovedMachines } from "../store/removed-machines.ts";
+import { beforeOf, type Change, type InventoryView, linesKept, noChange, summaryOf } from "./change.ts";
 import { AddressProbes, type ProbeAddresses } from "./address-probes.ts";
 import { addressesInUse, addressesThatReply, movedBmcs, readdressed } from "./addresses-in-use.ts";
+import { changedNodes, inheritingNodes, withGroupsAndSiteFiles } from "./affected-nodes.ts";
 import { LiveDirectory } from "./live-directory.ts";
 import { addressError, bmcReservationError } from "./validate/change.ts";
 import { inventoryFaults } from "./validate/inventory.ts";
 import { sizeErrors } from "./validate/size.ts";
 import { storedTextErrors } from "./validate/text.ts";
 import { siteFilesOf } from "../model/site-files.ts";
-import { updatedSiteFiles, updatedTemplates } from "./site-file-change.ts";
+import { updatedSiteFiles } from "./site-file-change.ts";
 
 type Warn = (message: string) => void;
+
+type StoreFields = Required<Omit<InventoryChange, "formerIds" | "record" | "kept" | "restored">> &
+  Pick<Change, "siteFiles">;
 
 /** The records that other features hold about nodes, such as drains and expected hardware. */
 export type NodeRecords = {
@@ -51,12 +46,12 @@ export type InventoryDeps = {
   removedMachines: RemovedMachines;
   records?: NodeRecords;
   directory: LiveDirectory;
-  /** Everything a change is checked against, as it is now. */
+  /** Returns the current state that a change is planned and validated against. */
   view: () => InventoryView;
   isUp: (node: ClusterNode) => boolean;
   probeAddresses?: ProbeAddresses;
   history: HistoryStore;
-  /** Renders what some nodes of a proposed inventory would get. */
+  /** Renders the overlays of some nodes in a proposed inventory, and returns the errors. */
   renderFaults: (nodes: readonly ClusterNode[], directory: Directory) => Promise<readonly ValidationError[]>;
   /** Returns nodes whose templates may fail in a proposed inventory because of a change to other nodes or to groups. */
   dependentNodes?: (stored: Directory, proposed: Directory) => Promise<readonly ClusterNode[]>;
@@ -75,16 +70,20 @@ export type InventoryDeps = {
 };
 
 /**
- * The only writer of nodes, groups, HTTP services and the site's files. Services plan and commit a change inside `exclusive`, so two requests cannot take the same
- * address. A change is on disk before the directory shows it.
+ * The only writer of nodes, groups, HTTP services and the site's files. A use case makes a change in these steps:
+ *
+ *     exclusive( plan, with withFreeAddresses → validate → commit )
+ *
+ * Changes run one at a time, so two requests cannot take the same address. A change is on disk before the directory,
+ * which is the index in memory, shows it.
  */
 export class Inventory {
   readonly isUp: InventoryDeps["isUp"];
   readonly #deps: InventoryDeps;
   readonly #listeners: (() => void)[] = [];
   readonly #serially = pLimit(1);
-  #number = 0;
-  /** Each task of `exclusive` has its own. */
+  #changeNumber = 0;
+  /** The address probes of the current change. `exclusive` replaces them, so that no change uses the results of an earlier one. */
   #probes = new AddressProbes(undefined);
 
   constructor(deps: InventoryDeps) {
@@ -94,7 +93,7 @@ export class Inventory {
 
   /** The number of the newest change in the history. */
   get changeNumber(): number {
-    return this.#number;
+    return this.#changeNumber;
   }
 
   /** Loads the index from the database. Values that conflict with the configuration load too, so that they can be corrected. */
@@ -105,7 +104,7 @@ export class Inventory {
     this.#deps.directory.applyServices(await this.#deps.store.loadServices());
     this.#deps.directory.applySiteFiles(siteFilesOf(await this.#deps.store.loadSiteFiles()));
     await this.#deps.removedMachines.load();
-    this.#number = await this.#deps.history.newest();
+    this.#changeNumber = await this.#deps.history.newest();
   }
 
   /** @throws AppError("invalid") if DHCP would give a node the address of the head or of a router */
@@ -180,6 +179,64 @@ export class Inventory {
     ];
   }
 
+  /** Runs a task after all earlier ones have finished. */
+  exclusive<T>(task: (view: InventoryView) => Promise<T>): Promise<T> {
+    return this.#serially(() => {
+      this.#probes = new AddressProbes(this.#deps.probeAddresses);
+      return task(this.#viewWithProbes());
+    });
+  }
+
+  #viewWithProbes(): InventoryView {
+    return Object.assign(this.#deps.view(), { responderAt: this.#probes.responderAt });
+  }
+
+  /** Runs `plan`, probes the addresses that it has chosen, and repeats it if a device replies at one. Call it inside `exclusive`. */
+  withFreeAddresses<Plan>(
+    plan: () => Promise<Plan>,
+    chosenAddresses: (result: Plan) => readonly Ipv4[],
+  ): Promise<Plan> {
+    return this.#probes.planAroundDevices(this.#deps.view(), plan, chosenAddresses);
+  }
+
+  /** Runs the checks of a planned change that need rendering, images or the network. Returns the warnings. @throws AppError */
+  async validate(change: Partial<Change>): Promise<string[]> {
+    await this.checkTemplates(change);
+    const warnings = await this.#checkFit(change);
+    await this.checkServers(change);
+    return warnings;
+  }
+
+  /**
+   * Renders the administrator's templates for every node that a change affects, so that an error is found now and not during a boot.
+   * @throws AppError("invalid") with file, line and variable
+   */
+  async checkTemplates(change: Partial<Change>): Promise<void> {
+    const { directory } = this.#deps;
+    const nodes = await changedNodes(change);
+    const groups = (change.savedGroups ?? []).map(({ after }) => after);
+    const needsRendering = [directory.groups(), groups, nodes, directory.nodes()].some((owners) =>
+      owners.some(({ settings }) => usesHeadFiles(settings)),
+    );
+    if (!needsRendering) return;
+
+    const proposed = await this.proposed(change);
+    const changedIds = new Set(nodes.map(({ id }) => id));
+    const changedGroups = new Set(groups.map(({ name }) => name));
+    const isChanged = (node: ClusterNode): boolean =>
+      changedIds.has(node.id) ||
+      proposed.lineage(node.groups).some(({ group }) => changedGroups.has(group.name));
+    const affected = await inSlices(
+      filterInSteps(
+        proposed.nodes(),
+        (node) => isChanged(node) && usesHeadFiles(effectiveSettings(node, proposed)),
+      ),
+    );
+    const faults = await this.newTemplateErrors(affected, proposed);
+    if (faults.length > 0)
+      throw new AppError("invalid", rejection.templates, { faults, reason: { code: "template-errors" } });
+  }
+
   /** Returns the template errors that the changed nodes, and those that depend on the change, would have and do not have now. */
   readonly newTemplateErrors = async (
     changed: readonly ClusterNode[],
@@ -192,112 +249,70 @@ export class Inventory {
     const faults = await renderFaults(nodes, proposed);
     if (faults.length === 0) return faults;
     const stored = nodes.flatMap(({ id }) => directory.byId(id) ?? []);
-    const keyOf = ({ path, message }: ValidationError): string => JSON.stringify([path, message]);
-    const existing = new Set((await renderFaults(stored, directory)).map(keyOf));
-    return faults.filter((fault) => !existing.has(keyOf(fault)));
+    const existing = new Set((await renderFaults(stored, directory)).map(errorKey));
+    return faults.filter((fault) => !existing.has(errorKey(fault)));
   };
 
-  /** Runs a task after all earlier ones have finished. */
-  exclusive<T>(task: (view: InventoryView) => Promise<T>): Promise<T> {
-    return this.#serially(() => {
-      this.#probes = new AddressProbes(this.#deps.probeAddresses);
-      return task(this.#view());
+  /** Returns the warnings of `fitErrors`. @throws AppError("invalid") with its errors */
+  async #checkFit(change: Partial<Change>): Promise<string[]> {
+    const warnings: string[] = [];
+    const faults = await this.fitErrors(change, (message) => warnings.push(message));
+    if (faults.length === 0) return warnings;
+    throw new AppError("invalid", fitRejection(faults), {
+      faults: limitErrors(faults, similarityKey),
+      reason: { code: "invalid-values" },
     });
   }
 
-  #view(): InventoryView {
-    return Object.assign(this.#deps.view(), { responderAt: this.#probes.responderAt });
-  }
-
-  /** Runs a plan that chooses addresses, and repeats it if devices reply at those. Call it inside `exclusive`. */
-  withFreeAddresses<Plan>(
-    plan: () => Promise<Plan>,
-    chosenIn: (result: Plan) => readonly Ipv4[],
-  ): Promise<Plan> {
-    return this.#probes.avoiding(this.#deps.view(), plan, chosenIn);
-  }
-
   /**
-   * Renders the administrator's templates for every node that a change affects, so that an error is found now and not during a boot.
-   * @throws AppError("invalid") with file, line and variable
+   * Returns the errors of nodes whose root file or partitions would be too large for their hardware, or whose files could not be
+   * installed over their image. It also warns about new addresses that are in use, and about BMCs whose address changes.
    */
-  async checkTemplates(change: Partial<Change>): Promise<void> {
-    const { added = [], updated = [], savedGroups = [] } = change;
+  async fitErrors(change: Partial<Change>, warn: Warn = () => {}): Promise<readonly ValidationError[]> {
     const { directory } = this.#deps;
-    const nodes = [...(await inSlices(mapInSteps(added, asNode))), ...updated.map(({ after }) => after)];
-    const groups = [...directory.groups(), ...savedGroups.map(({ after }) => after)];
-    if (
-      ![groups, nodes, directory.nodes()].some((owners) =>
-        owners.some(({ settings }) => usesHeadFiles(settings)),
-      )
-    )
-      return;
-    const proposed = await this.proposed(change);
-    const ids = new Set(nodes.map(({ id }) => id));
-    const names = new Set(savedGroups.map(({ after }) => after.name));
-    const isAffected = (node: ClusterNode): boolean =>
-      (ids.has(node.id) || proposed.lineage(node.groups).some(({ group }) => names.has(group.name))) &&
-      usesHeadFiles(effectiveSettings(node, proposed));
-    const affected = await inSlices(filterInSteps(proposed.nodes(), isAffected));
-    const faults = await this.newTemplateErrors(affected, proposed);
-    if (faults.length > 0)
-      throw new AppError("invalid", rejection.templates, { faults, reason: { code: "template-errors" } });
+    await this.#warnAboutUsedAddresses(change, warn);
+    const proposed = withGroupsAndSiteFiles(directory, change);
+    for (const warning of await inSlices(movedBmcs(change, directory, proposed))) warn(warning);
+    const affected = [
+      ...(await changedNodes(change)),
+      ...(await inheritingNodes(change, directory, proposed)),
+    ];
+    const spaceErrors = await this.#spaceErrors(affected, proposed);
+    const fileErrors = await this.#fileErrors(change, affected, proposed, warn);
+    return [...spaceErrors, ...fileErrors];
   }
 
-  /** Returns the errors of nodes whose root file or partitions would no longer fit their hardware, or whose files their image. */
-  async fitErrors(change: Partial<Change>, warn: Warn = () => {}): Promise<readonly ValidationError[]> {
-    const { added = [], updated = [], savedGroups = [], siteFiles = [] } = change;
+  async #warnAboutUsedAddresses(change: Partial<Change>, warn: Warn): Promise<void> {
     for (const warning of await inSlices(addressesInUse(change, this.#deps.view()))) warn(warning);
     await this.#probes.probe(readdressed(change).map(({ ip }) => ip));
-    for (const warning of await inSlices(addressesThatReply(change, this.#view()))) warn(warning);
-    const directory: Directory = this.#deps.directory;
-    const saved = new Map(savedGroups.map(({ after }) => [after.name, after]));
-    const lineage = lineagesOf((name) => saved.get(name) ?? directory.group(name));
-    const files = updatedSiteFiles(directory.siteFiles(), siteFiles);
-    const isShared = saved.size + siteFiles.length > 0;
-    const proposed = isShared ? { ...directory, lineage, siteFiles: () => files } : directory;
-    for (const warning of await inSlices(movedBmcs(change, directory, proposed))) warn(warning);
-    const templatesOf = updatedTemplates(siteFiles, proposed);
-    const replaced = new Set(updated.map(({ before }) => before));
-    const inheritsChange = (node: ClusterNode): boolean =>
-      !replaced.has(node) &&
-      (lineage(node.groups).some(({ group }) => saved.has(group.name)) || templatesOf(node).length > 0);
-    const affected = [
-      ...(await inSlices(mapInSteps(added, asNode))),
-      ...updated.map(({ after }) => after),
-      ...(isShared ? await inSlices(filterInSteps(directory.nodes(), inheritsChange)) : []),
-    ];
-    const needsSpace = (node: ClusterNode): boolean => {
-      const { root = "", filesystems = {} } = effectiveSettings(node, proposed);
-      return (
-        ["ram", "disk"].includes(root) || Object.values(filesystems).some(({ size }) => size !== undefined)
-      );
-    };
-    const nodes = await inSlices(filterInSteps(affected, needsSpace));
-    const sizes = nodes.length === 0 ? [] : ((await this.#deps.fitErrors?.(nodes, proposed)) ?? []);
-    const withFiles = await inSlices(
-      filterInSteps(affected, (node) => effectiveSettings(node, proposed).files !== undefined),
-    );
-    // A template can read the other nodes and groups too.
-    const hasTemplates = [...new Set(withFiles.map((node) => effectiveSettings(node, proposed).files))].some(
-      (files = {}) => usesHeadFiles({ files }),
-    );
-    const whole = hasTemplates ? await this.proposed(change) : proposed;
-    return [...sizes, ...((await this.#deps.fileErrors?.(withFiles, whole, warn)) ?? [])];
+    for (const warning of await inSlices(addressesThatReply(change, this.#viewWithProbes()))) warn(warning);
   }
 
-  /** Returns the warnings. @throws AppError("invalid") with the result of `fitErrors` */
-  async checkFit(change: Partial<Change>): Promise<string[]> {
-    const warnings: string[] = [];
-    const faults = await this.fitErrors(change, (message) => warnings.push(message));
-    const isRoot = faults.every(({ path }) => path.at(-1) === "root");
-    const other = faults.some(({ path }) => path[3] === "files") ? rejection.files : rejection.partitions;
-    if (faults.length > 0)
-      throw new AppError("invalid", isRoot ? rejection.roots : other, {
-        faults: limitErrors(faults, similarityKey),
-        reason: { code: "invalid-values" },
-      });
-    return warnings;
+  async #spaceErrors(
+    affected: readonly ClusterNode[],
+    proposed: Directory,
+  ): Promise<readonly ValidationError[]> {
+    const nodes = await inSlices(
+      filterInSteps(affected, (node) => needsSpace(effectiveSettings(node, proposed))),
+    );
+    if (nodes.length === 0) return [];
+    return (await this.#deps.fitErrors?.(nodes, proposed)) ?? [];
+  }
+
+  async #fileErrors(
+    change: Partial<Change>,
+    affected: readonly ClusterNode[],
+    proposed: Directory,
+    warn: Warn,
+  ): Promise<readonly ValidationError[]> {
+    const nodes = await inSlices(
+      filterInSteps(affected, (node) => effectiveSettings(node, proposed).files !== undefined),
+    );
+    const fileSets = new Set(nodes.map((node) => effectiveSettings(node, proposed).files));
+    const hasTemplates = [...fileSets].some((files = {}) => usesHeadFiles({ files }));
+    // A template can read the other nodes too, so it needs the whole proposed inventory.
+    const directory = hasTemplates ? await this.proposed(change) : proposed;
+    return (await this.#deps.fileErrors?.(nodes, directory, warn)) ?? [];
   }
 
   /** @throws AppError("conflict") if a server of the head could not run after the change */
@@ -308,8 +323,8 @@ export class Inventory {
   /** Returns the nodes and groups as they would be after a change. */
   async proposed(partial: Partial<Change>): Promise<Directory> {
     const { directory } = this.#deps;
-    const { added, updated, removed, savedGroups, removedGroups } = { ...noChange, ...partial };
-    const nodes = [...(await inSlices(mapInSteps(added, asNode))), ...updated.map(({ after }) => after)];
+    const { removed, savedGroups, removedGroups } = { ...noChange, ...partial };
+    const nodes = await changedNodes(partial);
     const ids = new Set([...nodes, ...removed].map(({ id }) => id));
     const proposed = new LiveDirectory();
     proposed.applySiteFiles(updatedSiteFiles(directory.siteFiles(), partial.siteFiles ?? []));
@@ -317,6 +332,77 @@ export class Inventory {
     for (const { name } of removedGroups) proposed.applyGroups([], name);
     await inSlices(proposed.applyInSteps([...directory.nodes().filter(({ id }) => !ids.has(id)), ...nodes]));
     return proposed;
+  }
+
+  /** Stores a validated change and its history record in one transaction, then updates the directory. Call it inside `exclusive`. */
+  async commit(partial: Partial<Change>, lines: readonly string[], author: Author): Promise<void> {
+    const { store, removedMachines, records } = this.#deps;
+    const change: Change = { ...noChange, ...partial };
+    const number = this.#changeNumber + 1;
+    const stored = storeFields(change);
+
+    const record = await this.#historyRecord(change, number, lines, author);
+    const removals = await this.#prepareRemovals(change.removed);
+    // A machine that was removed earlier gets its records back when it is added again.
+    const returns = await removedMachines.returnsOf(change.added);
+    const added = await store.apply({
+      ...stored,
+      formerIds: new Map(returns.map(({ node, records: kept }) => [node, kept.session?.nodeId])),
+      record,
+      kept: await removedMachines.writesOfRemovals(removals, number),
+      restored: await removedMachines.writesOfReturns(returns),
+    });
+    this.#changeNumber = number;
+
+    const { directory } = this.#deps;
+    await inSlices(
+      directory.applyInSteps([...change.updated.map(({ after }) => after), ...added], stored.removedIds),
+    );
+    this.#indexSharedObjects(stored);
+    records?.prune(stored.removedIds);
+    // Nothing may be awaited between indexing a node and this step: a report that arrived first would replace its records.
+    for (const { node, records: kept } of returns)
+      records?.restore(directory.byName(node.name) as ClusterNode, kept);
+    for (const listener of this.#listeners) listener();
+    if (removals.length + returns.length > 0) await removedMachines.load();
+  }
+
+  /** Returns the writes that add a change to the history, with the former state that a rollback needs. */
+  async #historyRecord(
+    change: Change,
+    number: number,
+    lines: readonly string[],
+    author: Author,
+  ): Promise<HistoryWrites> {
+    return await this.#deps.history.writesOf({
+      ...author,
+      number,
+      atMs: this.#deps.view().nowMs,
+      summary: summaryOf(change),
+      lines: shortened(lines, linesKept),
+      before: await inSlices(beforeOf(change)),
+      removedIds: change.removed.map(({ id }) => id),
+    });
+  }
+
+  /** Writes the unsaved records of nodes, and returns the last state of those that are about to be removed. */
+  async #prepareRemovals(removed: readonly ClusterNode[]): Promise<Removal[]> {
+    const { records } = this.#deps;
+    if (removed.length > 0) await records?.flush();
+    return await mapInSlices(removed, (node) => ({
+      node,
+      wasUp: this.isUp(node),
+      lastBoot: records?.lastBootOf(node),
+    }));
+  }
+
+  /** Applies the groups, HTTP services and site files of a stored change to the directory. */
+  #indexSharedObjects(stored: StoreFields): void {
+    const { directory } = this.#deps;
+    directory.applyGroups(stored.savedGroups);
+    for (const name of stored.removedGroups) directory.applyGroups([], name);
+    directory.applyServices(stored.savedServices, stored.removedServices);
+    directory.applySiteFiles(updatedSiteFiles(directory.siteFiles(), stored.siteFiles));
   }
 
   /** Gives nodes new SSH host keys, by machine ID. The history does not record this, so a rollback cannot bring an old key back. */
@@ -337,61 +423,37 @@ export class Inventory {
   onCommit(listener: () => void): void {
     this.#listeners.push(listener);
   }
+}
 
-  /** Stores a validated change with its history record, then applies it to the directory. Call it inside `exclusive`. */
-  async commit(partial: Partial<Change>, lines: readonly string[], author: Author): Promise<void> {
-    const { directory, store, history, view, removedMachines, records } = this.#deps;
-    const change: Change = { ...noChange, ...partial };
-    const number = this.#number + 1;
-    const removedIds = change.removed.map((node) => node.id);
-    const savedGroups = change.savedGroups.map(({ after }) => after);
-    const record = await history.writesOf({
-      ...author,
-      number,
-      atMs: view().nowMs,
-      summary: summaryOf(change),
-      lines: shortened(lines, linesKept),
-      before: await inSlices(beforeOf(change)),
-      removedIds,
-    });
-    const removedGroups = change.removedGroups.map(({ name }) => name);
-    const savedServices = change.savedServices.map(({ after }) => after);
-    const removedServices = change.removedServices.map(({ name }) => name);
-    const { added, updated, siteFiles } = change;
-    if (removedIds.length > 0) await records?.flush();
-    const removals = await mapInSlices(change.removed, (node) => ({
-      node,
-      wasUp: this.isUp(node),
-      lastBoot: records?.lastBootOf(node),
-    }));
-    const returns = await removedMachines.returnsOf(added);
-    const numbered = await store.apply({
-      added,
-      formerIds: new Map(returns.map(({ node, records: kept }) => [node, kept.session?.nodeId])),
-      updated,
-      removedIds,
-      savedGroups,
-      removedGroups,
-      savedServices,
-      removedServices,
-      siteFiles,
-      record,
-      kept: await removedMachines.writesOfRemovals(removals, number),
-      restored: await removedMachines.writesOfReturns(returns),
-    });
-    this.#number = number;
-    await inSlices(directory.applyInSteps([...updated.map(({ after }) => after), ...numbered], removedIds));
-    directory.applyGroups(savedGroups);
-    for (const name of removedGroups) directory.applyGroups([], name);
-    directory.applyServices(savedServices, removedServices);
-    directory.applySiteFiles(updatedSiteFiles(directory.siteFiles(), siteFiles));
-    records?.prune(removedIds);
-    // This must not wait for anything, because a report that came first would replace the records.
-    for (const { node, records: kept } of returns)
-      records?.restore(directory.byName(node.name) as ClusterNode, kept);
-    for (const listener of this.#listeners) listener();
-    if (removals.length + returns.length > 0) await removedMachines.load();
-  }
+/** Converts a change to the form in which the store takes it. */
+function storeFields(change: Change): StoreFields {
+  return {
+    added: change.added,
+    updated: change.updated,
+    removedIds: change.removed.map(({ id }) => id),
+    savedGroups: change.savedGroups.map(({ after }) => after),
+    removedGroups: change.removedGroups.map(({ name }) => name),
+    savedServices: change.savedServices.map(({ after }) => after),
+    removedServices: change.removedServices.map(({ name }) => name),
+    siteFiles: change.siteFiles,
+  };
+}
+
+/** Returns true if a node copies its root file to RAM or a disk, or has a partition of a fixed size. */
+function needsSpace({ root, filesystems = {} }: EffectiveSettings): boolean {
+  return (
+    root === "ram" || root === "disk" || Object.values(filesystems).some(({ size }) => size !== undefined)
+  );
+}
+
+/** Returns the message that introduces the errors of `fitErrors`. A path has the form `node NAME settings FIELD …`. */
+function fitRejection(errors: readonly ValidationError[]): string {
+  if (errors.every(({ path }) => path.at(-1) === "root")) return rejection.roots;
+  return errors.some(({ path }) => path[3] === "files") ? rejection.files : rejection.partitions;
+}
+
+function errorKey({ path, message }: ValidationError): string {
+  return JSON.stringify([path, message]);
 }
 
 /** Returns true if only rendering shows whether the settings are valid, because they have a template, a link or a time zone. */

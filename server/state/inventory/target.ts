@@ -7,7 +7,7 @@ import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
 import { hiddenPathsOf, secretPathsOf, withKeptSecrets } from "../model/settings/secret-files.ts";
 import { asNode, type Change, type InventoryView, noChange } from "./change.ts";
-import { freeIps, saidIps } from "./free-addresses.ts";
+import { freeIps, addressesInSettings } from "./free-addresses.ts";
 import { continuedNodes, machineIdChooser } from "./identities.ts";
 import { LiveDirectory } from "./live-directory.ts";
 import { withMachine } from "./machines.ts";
@@ -203,7 +203,7 @@ function* addressesOf(
   }
   const byName = new Map(groups.map((group) => [group.name, group]));
   const desired = matches.map((match) => match.desired);
-  const said = yield* saidIps(desired, { lineage: lineagesOf((name) => byName.get(name)) });
+  const said = yield* addressesInSettings(desired, { lineage: lineagesOf((name) => byName.get(name)) });
   const taken = new Set<string | undefined>([...ips, ...said]);
   const seen = new Map(discovered.map((machine) => [machine.mac, machine.ip]));
   const near = without.map(({ desired }) =>

@@ -11,7 +11,7 @@ import { renderSchema } from "../../../state/model/responses/boots.ts";
 import { changeResultSchema } from "../../../state/model/responses/changes.ts";
 import { briefNodeSchema, nodeOriginsSchema, nodeSchema } from "../../../state/model/responses/nodes.ts";
 
-// Every change needs `admin`: a MAC address alone decides which machine receives a node's secrets.
+// Every change needs the role `admin`, because a caller who can set a node's MAC address can direct its secrets to any machine.
 
 const removeNodes = jsonRoute({
   summary: "Remove a range of nodes; without force, nodes that are up stay and are listed as failed",

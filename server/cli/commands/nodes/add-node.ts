@@ -4,7 +4,7 @@ import { readMac } from "../../../base/lib/read-address.ts";
 import { loaderKinds } from "../../../state/model/arch.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, collect, collectList, type CommandText, define } from "../../define.ts";
-import type { CliContext } from "../../run.ts";
+import type { CliContext, Run } from "../../run.ts";
 import { addNodesFromFlags } from "../../../admin/api/inventory-flags.ts";
 import {
   addFieldFlags,
@@ -115,16 +115,20 @@ export function addAddNode(program: Command, context: CliContext): void {
     "host names of the new nodes (see provision help ranges)",
   );
   addFieldFlags(command, flags);
-  act<Omit<AddNodesText, "range">>(command, text, "changes", context, async (run, range = "") => {
-    const texts = { ...withFiles(await withMacFiles(run.options)), range };
-    const answer = await run.head((head) =>
-      addNodesFromFlags(texts, (request) => head.call("POST /api/v1/nodes", request)),
-    );
-    return reportChange(run, { done: "added", wouldBe: "would add" }, answer);
-  });
+  act(command, text, "changes", context, runAddNode);
 }
 
-/** Parses the value of --from-discovered. It is optional, so a range after the flag would be taken for it. */
+/** Sends the flags to the head as one request, which `NodeUseCases.add` handles, and prints the result. */
+async function runAddNode(run: Run<Omit<AddNodesText, "range">>, range = ""): Promise<number> {
+  // The client reads the files that flags name as @FILE, because the head may be on another machine.
+  const options = withFiles(await withMacFiles(run.options));
+  const response = await run.head((head) =>
+    addNodesFromFlags({ ...options, range }, (request) => head.call("POST /api/v1/nodes", request)),
+  );
+  return reportChange(run, { done: "added", wouldBe: "would add" }, response);
+}
+
+/** Parses the value of --from-discovered. The value is optional, so node names after the flag arrive here by mistake. */
 function discoveredMacs(value: string): readonly string[] {
   const macs = collectList(value, undefined);
   if (macs.every((mac) => readMac(mac).value !== undefined)) return macs;

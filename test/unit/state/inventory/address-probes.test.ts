@@ -32,7 +32,7 @@ test("few rounds of probes find free addresses, and end even if every address re
         ),
       );
     };
-    const chosen = await probes.avoiding(view, plan, (ips) => ips);
+    const chosen = await probes.planAroundDevices(view, plan, (ips) => ips);
     assert.equal(new Set(probed).size, probed.length);
     return { first: offsetOf(chosen[0] as Ipv4), chosen: chosen.length, plans, probed: probed.length };
   }
