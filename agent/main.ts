@@ -1,147 +1,304 @@
-import { existsSync } from "node:fs";
 import { uptime } from "node:os";
 import { join } from "node:path";
+import type { AgentConfig } from "../common/contract.ts";
 import { messageOf } from "../common/errors.ts";
 import { taskProgram } from "../common/tasks.ts";
+import { authorityOf, loadConfig } from "./config.ts";
 import { type Confinement, confineProcesses } from "./confinement/confinement.ts";
-import { type AgentChecks, agentChecks } from "./health/agent-checks.ts";
-import type { DiskHealth } from "./health/disk-health.ts";
-import { nvidiaDeviceCreator } from "./health/nvidia-devices.ts";
 import { IncidentQueue } from "./incidents/queue.ts";
 import { watchIncidents } from "./incidents/watch.ts";
-import { readText } from "./lib/files.ts";
+import { type Run, runProgram } from "./lib/run-program.ts";
 import { nextTick, sleepUntil, tickAfter } from "./lib/tick.ts";
 import { calmHelperThreads } from "./lib/v8-flags.ts";
 import { applyLimitsWithoutSystemd, watchRamFiles } from "./limits/node-limits.ts";
-import { startCluster } from "./membership/cluster.ts";
-import { authorityOf, loadConfig } from "./config.ts";
-import type { Hardware, JobsReport, NodeProblem, StorageReport } from "../common/contract.ts";
-import { connectHead } from "./session/head-client.ts";
-import { connectHeartbeats } from "./session/heartbeat-client.ts";
+import { type Cluster, startCluster } from "./membership/cluster.ts";
 import { Joining } from "./membership/joining.ts";
 import { Members } from "./membership/members.ts";
-import {
-  isSupervised,
-  missingMounts,
-  type MountEntry,
-  notMounted,
-  supervisedMounts,
-} from "./probes/mounts.ts";
-import { bondGuardProblems } from "./problems/bond-guards.ts";
-import { DirectMounts } from "./problems/direct-mounts.ts";
-import { problemCheckMs, ProblemMonitor } from "./problems/monitor.ts";
-import { mountsAndUnits } from "./problems/mounts.ts";
-import { nfsHealth } from "./problems/nfs-health.ts";
-import { pendingOwners } from "./problems/owners.ts";
-import { recordedProblems } from "./problems/recorded.ts";
-import { rootDamage } from "./problems/root-damage.ts";
-import { FailedUnits, missingUnits } from "./problems/units.ts";
-import { startPulse, watchdogProblems } from "./problems/watchdog.ts";
-import { type Run, runProgram } from "./lib/run-program.ts";
 import { RebootOrder } from "./membership/reboot-order.ts";
+import { problemCheckMs, type ProblemMonitor } from "./problems/monitor.ts";
+import { startPulse, watchdogProblems } from "./problems/watchdog.ts";
 import { nodeReadiness } from "./readiness/node-readiness.ts";
+import type { Readiness } from "./readiness/readiness.ts";
 import { machineKexec } from "./reboot/kexec.ts";
 import { restart } from "./reboot/restart.ts";
-import { adoptAuthorities } from "./session/authorities.ts";
-import { openCredential } from "./session/credential.ts";
 import type { RootKeeper } from "./root-disk/keeper.ts";
 import { machineRootKeeper } from "./root-disk/machine.ts";
+import { adoptAuthorities } from "./session/authorities.ts";
+import { openCredential } from "./session/credential.ts";
+import { connectHead, type HeadClient, type HeadResponse } from "./session/head-client.ts";
+import { connectHeartbeats } from "./session/heartbeat-client.ts";
 import { renewNfsLease } from "./session/nfs-lease.ts";
-import { Session } from "./session/session.ts";
-import { machineStops, reboot, startStorage } from "./session/systemd.ts";
+import { Session, type SessionClock } from "./session/session.ts";
+import { machineStops, reboot } from "./session/systemd.ts";
 import { runTaskProgram, TaskRunner } from "./session/tasks.ts";
-import { currentReport, diskOutline, readStatus } from "./storage/status.ts";
-import { comparedWith, runWanted, storageConfigFile, unfinishedReport } from "./storage/watch.ts";
+import { watchDisks } from "./storage/disk-changes.ts";
 import { Updater } from "./updates/updater.ts";
-import { System } from "./probes/system.ts";
+import { createHealth, type Health, missingNetworkMounts } from "./wiring/health.ts";
+import { NodeMachine } from "./wiring/node-machine.ts";
 
-// agent.mjs [CONFIG [STATE-DIRECTORY [ROOT]]]: the defaults are a node's.
+// The entry point of the agent on a node. Only tests pass arguments:
+//
+//     agent.mjs [CONFIG [STATE-DIRECTORY [ROOT]]]
 const [configFile = "/etc/provision/agent.json", stateDirectory = "/run/provision", root = "/"] =
   process.argv.slice(2);
 
-/** The last report needs a TLS handshake on a machine that is busy shutting down. BusyBox's rcK waits 3 s for the agent. */
-const farewellLimitMs = 2000;
-
-const diskCheckMs = 2000;
+const credentialFile = join(stateDirectory, "credential");
 
 const nativeProgram = "/usr/lib/provision/mexec";
+
+/** The last report needs a TLS handshake on a machine that is busy shutting down. BusyBox's rcK waits 3 s for the agent. */
+const lastReportLimitMs = 2000;
 
 const runBriefly: Run = (argv) => runProgram(argv, { limitMs: 60_000 });
 
 const checkWatchdog = watchdogProblems(root, nativeProgram, runBriefly);
 
-const sessionClock = {
+const sessionClock: SessionClock = {
   nowMs: () => performance.now(),
   uptimeSeconds: uptime,
-  sleep: (ms: number, signal: AbortSignal) => sleepUntil(performance.now() + ms, signal),
+  sleep: (ms, signal) => sleepUntil(performance.now() + ms, signal),
   tickAfter,
   chance: Math.random,
 };
 
-/** One plain line per event; the journal adds the time. */
-function say(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
-// Without systemd it is a file, whose file system may be full: no reason to end.
-process.stdout.on("error", () => undefined);
+/** The parts of a running agent. */
+type Agent = {
+  config: AgentConfig;
+  head: HeadClient;
+  incidents: IncidentQueue;
+  joining: Joining;
+  cluster: Cluster;
+  /** The time at which each user, by UID, last started a job on this node. */
+  jobStartsMs: Map<number, number>;
+  rebootOrder: RebootOrder;
+  updater: Updater;
+  health: Health;
+  readiness: Readiness;
+  rootKeeper: RootKeeper;
+  tasks: TaskRunner;
+};
 
+/** Runs the agent until SIGTERM or SIGINT. If one of its loops fails before that, it rejects without shutting down. */
 async function run(): Promise<void> {
   calmHelperThreads();
-  // The head starts the agent in this way inside each new image, whose Node.js must have node:ffi.
-  if (process.argv[2] === "--check") return void process.getBuiltinModule("node:ffi").dlopen("libc.so.6", {});
-  const stop = new AbortController();
-  process.once("SIGTERM", () => stop.abort());
-  process.once("SIGINT", () => stop.abort());
+  if (process.argv[2] === "--check") return checkRuntime();
+  const stopSignal = abortOnTermination();
   const config = loadConfig(configFile);
   say(`agent started on ${config.node}, reporting to ${config.url}`);
-  const confinement = confineProcesses(root);
-  // This can load the watchdog's driver, which knows whether the watchdog caused this boot.
-  await checkWatchdog();
-  startPulse(stateDirectory);
 
-  stop.signal.addEventListener("abort", renewNfsLease(new URL(config.url).hostname));
+  // This comes first, because the programs that the agent starts inherit its CPUs.
+  const confinement = confineProcesses(root);
+  await startWatchdog();
+  const stopRenewingLease = renewNfsLease(new URL(config.url).hostname);
+  stopSignal.addEventListener("abort", stopRenewingLease);
   await applyLimitsWithoutSystemd(root);
 
+  const agent = createAgent(config, confinement, stopSignal);
+  const session = createSession(agent, stopSignal);
+  try {
+    await runLoops(agent, session, stopSignal);
+  } catch (error) {
+    // The loops end by throwing when the signal aborts.
+    if (!stopSignal.aborted) throw error;
+  }
+  await shutDown(agent, session);
+}
+
+/** Throws unless Node.js has a working node:ffi. The head runs `agent.mjs --check` inside each new image. */
+function checkRuntime(): void {
+  process.getBuiltinModule("node:ffi").dlopen("libc.so.6", {});
+}
+
+function abortOnTermination(): AbortSignal {
+  const controller = new AbortController();
+  process.once("SIGTERM", () => controller.abort());
+  process.once("SIGINT", () => controller.abort());
+  return controller.signal;
+}
+
+async function startWatchdog(): Promise<void> {
+  // The first check can load the watchdog's driver, from which the agent later reads whether the watchdog caused this boot.
+  await checkWatchdog();
+  startPulse(stateDirectory);
+}
+
+/** Creates the agent's parts, each after those that it uses. */
+function createAgent(config: AgentConfig, confinement: Confinement, signal: AbortSignal): Agent {
   const head = connectHead(config.url, authorityOf(config, configFile));
-  const incidents = new IncidentQueue({
+  const incidents = createIncidentQueue(head);
+  const members = new Members();
+  const joining = createJoining(head, members);
+  const jobStartsMs = new Map<number, number>();
+  const cluster = startClusterServices(members, confinement, jobStartsMs);
+  const rebootOrder = createRebootOrder(config, head, members, cluster);
+  const updater = createUpdater(config, members);
+  const health = createHealth({
+    root,
+    stateDirectory,
+    nativeProgram,
+    confinement,
+    checkWatchdog,
+    updateProblems: () => updater.problems(),
+    membershipProblems: () => joining.problems(),
+    run: runBriefly,
+    say,
+  });
+  const readiness = createReadiness(health, signal);
+  const rootKeeper = machineRootKeeper(stateDirectory, say);
+  const tasks = createTaskRunner(head, confinement);
+  return {
+    config,
+    head,
+    incidents,
+    joining,
+    cluster,
+    jobStartsMs,
+    rebootOrder,
+    updater,
+    health,
+    readiness,
+    rootKeeper,
+    tasks,
+  };
+}
+
+/** Creates the session with the head, which reads the reports from the agent's parts and passes the responses to them. */
+function createSession(agent: Agent, signal: AbortSignal): Session {
+  const { config, head, joining, rebootOrder, updater, health, readiness, rootKeeper } = agent;
+  const heartbeats = connectHeartbeats(config.url);
+  const machine = new NodeMachine({
+    ports: config.ports ?? [],
+    jobs: rebootOrder.report,
+    problems: health.currentProblems,
+    pendingChecks: health.pendingChecks,
+    waitingFor: () => readiness.current()?.text,
+    rootKeeper,
+    diskHealth: health.checks.disks,
+    run: runBriefly,
+  });
+  return new Session(
+    {
+      config,
+      credentialFile,
+      head,
+      heartbeats,
+      machine,
+      clock: sessionClock,
+      waitingFor: () => {
+        const wait = readiness.current();
+        return wait?.delaysUp === true ? wait : undefined;
+      },
+      updates: () => updater.report(),
+      secrets: () => ({ ...updater.secrets(), ...joining.secrets() }),
+      takesTasks: true,
+      exchanged: () => joining.credentialExchanged(),
+      waited: (response) => void rebootOrder.received(response.reboot),
+      reported: (secret, response) => handleResponse(agent, secret, response),
+      say,
+    },
+    signal,
+  );
+}
+
+/** Starts the work that follows an accepted report. None of it is awaited, so that it cannot delay the next report. */
+function handleResponse(agent: Agent, secret: string, response: HeadResponse): void {
+  const { tasks, joining, updater, rebootOrder, incidents } = agent;
+  if (response.hasTask) void tasks.announced(secret);
+  // A live update is downloaded with the member's certificate, so the node joins first.
+  void joining
+    .reported(secret, response.members, response.membersDelta)
+    .then(() => updater.announced(secret, response.updates));
+  void rebootOrder.received(response.reboot);
+  void incidents.send(secret);
+}
+
+/** Runs the session and the periodic work side by side. Rejects as soon as one of them does. */
+async function runLoops(agent: Agent, session: Session, signal: AbortSignal): Promise<void> {
+  const { config, incidents, jobStartsMs, health, readiness, rootKeeper } = agent;
+  const recordRemoval = (message: string): void => incidents.record({ kind: "files", message });
+  await Promise.all([
+    session.run(),
+    readiness.run(),
+    checkRegularly(health.monitor, signal),
+    watchIncidents(incidents, { url: config.url, root, stateDirectory, run: runBriefly, say }, signal),
+    watchDisks(say, signal),
+    watchRamFiles(root, { removed: recordRemoval, say, jobStartsMs }, signal),
+    checkRegularly(rootKeeper, signal),
+  ]);
+}
+
+/** Stops the agent's parts. The head and the other members are notified only if the whole machine is shutting down. */
+async function shutDown(
+  { head, cluster, health, readiness, rootKeeper }: Agent,
+  session: Session,
+): Promise<void> {
+  health.checks.site.stop();
+  const isShutdown = await isMachineStopping();
+  if (isShutdown) readiness.withdraw();
+  await Promise.all([
+    cluster.stop({ leaving: isShutdown }),
+    rootKeeper.stop({ shutsDown: isShutdown }),
+    isShutdown ? session.reportStopping(lastReportLimitMs) : undefined,
+  ]);
+  head.close();
+}
+
+function createIncidentQueue(head: HeadClient): IncidentQueue {
+  return new IncidentQueue({
     file: join(stateDirectory, "incidents"),
     post: (secret, batch) => head.post("/incidents", secret, batch),
     uptimeSeconds: uptime,
     say,
   });
-  const members = new Members();
-  const joining = new Joining({
+}
+
+function createJoining(head: HeadClient, members: Members): Joining {
+  return new Joining({
     head,
     members,
     keyFile: join(stateDirectory, "member-key"),
     adopt: (response) => adoptAuthorities(root, response),
     say,
   });
-  const jobStartsMs = new Map<number, number>();
-  const cluster = startCluster({
+}
+
+/** Starts gossip and jobs, which wait until the node has joined the cluster. */
+function startClusterServices(
+  members: Members,
+  { jobCpus }: Confinement,
+  jobStartsMs: Map<number, number>,
+): Cluster {
+  return startCluster({
     members,
     onJobStart: (uid) => void jobStartsMs.set(uid, performance.now()),
     program: nativeProgram,
     socket: join(stateDirectory, "agent.sock"),
-    jobCpus: confinement.jobCpus,
+    jobCpus,
     shared: [],
     say,
   });
-  const credentialFile = join(stateDirectory, "credential");
+}
+
+function createRebootOrder(
+  config: AgentConfig,
+  head: HeadClient,
+  members: Members,
+  cluster: Cluster,
+): RebootOrder {
   const credential = (): string => openCredential(credentialFile, config.token).secret;
-  const isStopping = (): Promise<boolean> => machineStops(say, join(stateDirectory, "stopping"));
-  // Downloads begin in plain text, where a node that uses TLS must not show its credential.
-  const sendsCredential = config.tls !== true;
-  const kexec = machineKexec(nativeProgram, isStopping, sendsCredential);
-  const order = new RebootOrder({
+  const kexec = machineKexec(nativeProgram, isMachineStopping, downloadsSendCredential(config));
+  return new RebootOrder({
     members,
     jobs: cluster.jobs,
     ownJobs: cluster.ownJobs,
     reboot: () => restart({ head, credential, kexec, reboot, say }),
   });
-  const updater = new Updater({
+}
+
+function createUpdater(config: AgentConfig, members: Members): Updater {
+  return new Updater({
     url: config.url,
-    sendsCredential,
+    sendsCredential: downloadsSendCredential(config),
     root,
     initrdProblems: join(stateDirectory, "problems/initrd"),
     identity: () => members.own,
@@ -149,252 +306,40 @@ async function run(): Promise<void> {
     nowMs: () => performance.now(),
     say,
   });
-  const checks: AgentChecks = agentChecks(
-    root,
-    localMountPoints,
-    () => void problems.query(checks.siteSource),
-    confinement.unconfined,
-  );
-  const { problems, pendingChecks } = problemMonitor(updater, joining, checks, confinement);
-  const readiness = nodeReadiness(
+}
+
+function createReadiness({ checks, monitor }: Health, signal: AbortSignal): Readiness {
+  return nodeReadiness(
     {
       root,
       stateDirectory,
       missingMounts: missingNetworkMounts,
       awaitedChecks: () => checks.site.awaited(),
-      problems: () => problems.current(),
+      problems: () => monitor.current(),
       run: runBriefly,
       say,
     },
-    stop.signal,
+    signal,
   );
-  const rootKeeper = machineRootKeeper(stateDirectory, say);
-  const tasks = new TaskRunner({
+}
+
+function createTaskRunner(head: HeadClient, confinement: Confinement): TaskRunner {
+  return new TaskRunner({
     head,
-    // The speed tests measure all CPUs.
+    // A task may use all CPUs, because the speed tests measure each of them.
     run: (task) => confinement.unconfined(() => runTaskProgram([process.argv[0] ?? "", taskProgram], task)),
     say,
   });
-  const session = new Session(
-    {
-      config,
-      credentialFile,
-      head,
-      heartbeats: connectHeartbeats(config.url),
-      machine: new NodeMachine(
-        config.ports ?? [],
-        order.report,
-        {
-          problems: () => currentProblems(problems),
-          pendingChecks,
-          waitingFor: () => readiness.current()?.text,
-        },
-        rootKeeper,
-        checks.disks,
-      ),
-      waitingFor: () => {
-        const wait = readiness.current();
-        return wait?.delaysUp === true ? wait : undefined;
-      },
-      waited: (answer) => void order.heard(answer.reboot),
-      clock: sessionClock,
-      updates: () => updater.report(),
-      secrets: () => ({ ...updater.secrets(), ...joining.secrets() }),
-      exchanged: () => joining.credentialExchanged(),
-      takesTasks: true,
-      reported: (secret, answer) => {
-        if (answer.hasTask) void tasks.announced(secret);
-        void joining
-          .reported(secret, answer.members, answer.membersDelta)
-          .then(() => updater.announced(secret, answer.updates));
-        void order.heard(answer.reboot);
-        void incidents.send(secret);
-      },
-      say,
-    },
-    stop.signal,
-  );
-  try {
-    await Promise.all([
-      session.run(),
-      readiness.run(),
-      checkRegularly(problems, stop.signal),
-      watchIncidents(incidents, { url: config.url, root, stateDirectory, run: runBriefly, say }, stop.signal),
-      watchDisks(stop.signal),
-      watchRamFiles(
-        root,
-        { removed: (message) => incidents.record({ kind: "files", message }), say, jobStartsMs },
-        stop.signal,
-      ),
-      checkRegularly(rootKeeper, stop.signal),
-    ]);
-  } catch (error) {
-    if (!stop.signal.aborted) throw error;
-  }
-
-  checks.site.stop();
-  const stops = await isStopping();
-  if (stops) readiness.withdraw();
-  await Promise.all([
-    cluster.stop({ leaving: stops }),
-    rootKeeper.stop({ shutsDown: stops }),
-    stops ? session.sayStopping(farewellLimitMs) : undefined,
-  ]);
-  head.close();
 }
 
-/** The machine with its disks, as far as somebody minds them, beside its description. */
-class NodeMachine extends System {
-  readonly #ports: readonly string[];
-  readonly #rootKeeper: RootKeeper;
-  readonly #diskHealth: DiskHealth;
-  readonly #createNvidiaDevices = nvidiaDeviceCreator(runBriefly);
-  readonly jobs: () => JobsReport | undefined;
-  readonly problems: () => readonly NodeProblem[];
-  readonly pendingChecks: () => readonly string[];
-  readonly waitingFor: () => string | undefined;
-
-  constructor(
-    ports: readonly string[],
-    jobs: () => JobsReport | undefined,
-    { problems, pendingChecks, waitingFor }: Pick<NodeMachine, "problems" | "pendingChecks" | "waitingFor">,
-    rootKeeper: RootKeeper,
-    diskHealth: DiskHealth,
-  ) {
-    super();
-    this.#diskHealth = diskHealth;
-    this.#rootKeeper = rootKeeper;
-    this.problems = problems;
-    this.pendingChecks = pendingChecks;
-    this.waitingFor = waitingFor;
-    this.jobs = jobs;
-    this.#ports = ports;
-  }
-
-  override hardware(): Hardware {
-    const hardware = super.hardware();
-    this.#createNvidiaDevices(hardware.gpus);
-    return { ...hardware, disks: this.#diskHealth.watch(hardware.disks) };
-  }
-
-  override outline(): string {
-    return super.outline() + this.#diskHealth.outline();
-  }
-
-  missingPorts(): readonly string[] {
-    return this.#ports.filter((name) => !this.hasPort(name));
-  }
-
-  storage(): StorageReport | undefined {
-    const disks = this.#disks();
-    const root = this.#rootKeeper.report();
-    return disks && root ? { ...disks, root } : disks;
-  }
-
-  #disks(): StorageReport | undefined {
-    const status = readStatus();
-    if (status === undefined) return existsSync(storageConfigFile) ? unfinishedReport : undefined;
-    const gone = new Set(this.problems().flatMap(({ kind, subject }) => (kind === "mount" ? [subject] : [])));
-    const filesystems = status.report.filesystems.map((each) =>
-      gone.has(each.target) ? { ...each, mounted: false } : each,
-    );
-    return { ...currentReport(status), filesystems };
-  }
+/** A download starts without encryption, so a node that otherwise uses TLS must not send its credential with it. */
+function downloadsSendCredential(config: AgentConfig): boolean {
+  return config.tls !== true;
 }
 
-/** A disk that comes, as one does in the place of another, is looked at by what minds the disks. */
-async function watchDisks(signal: AbortSignal): Promise<void> {
-  const system = new System();
-  let asked = "";
-  let seen = { event: "", outline: "" };
-  for (;;) {
-    await nextTick(diskCheckMs, signal);
-    if (!existsSync(storageConfigFile)) continue;
-    // The kernel counts what it tells udev: of a disk that comes or goes too. Read first, so that nothing is missed.
-    const event = readText("/sys/kernel/uevent_seqnum") ?? "";
-    if (event === "" || event !== seen.event) seen = { event, outline: diskOutline(system.diskSequences()) };
-    const wanted = runWanted({ ...comparedWith(readStatus(), seen.outline), elapsedMs: performance.now() });
-    const isNew = wanted !== undefined && wanted !== asked;
-    asked = wanted ?? "";
-    if (!isNew) continue;
-    say(`starting storage setup: the disks changed or the last run did not finish (${wanted})`);
-    await startStorage(say);
-  }
-}
-
-function missingNetworkMounts(): readonly MountEntry[] {
-  return missingMounts(readText("/etc/fstab") ?? "", readText("/proc/self/mounts") ?? "");
-}
-
-/** Returns the local file systems that storage setup mounted. */
-function localMountPoints(): readonly string[] {
-  return (readStatus()?.report.filesystems ?? [])
-    .filter(({ type, mounted }) => mounted && type !== "swap")
-    .map(({ target }) => target);
-}
-
-function missingLocalMounts(): readonly string[] {
-  const targets = localMountPoints();
-  return targets.length === 0 ? [] : notMounted(targets, readText("/proc/self/mounts") ?? "");
-}
-
-function problemMonitor(
-  updater: Updater,
-  joining: Joining,
-  checks: AgentChecks,
-  confinement: Confinement,
-): { problems: ProblemMonitor; pendingChecks: () => string[] } {
-  const missing = (): string[] => [
-    ...missingNetworkMounts().map(({ target }) => target),
-    ...missingLocalMounts(),
-  ];
-  const direct = new DirectMounts(runBriefly);
-  const mounts = mountsAndUnits({
-    missing,
-    failed: new FailedUnits(runBriefly),
-    run: runBriefly,
-    errorOf: (target) => direct.errorOf(target),
-  });
-  // The health checks are first, because a report has room for only the first problems.
-  const sources = {
-    "site-checks": checks.siteSource,
-    "disk-space": checks.spaceSource,
-    writes: checks.writeSource,
-    "mount-retries": () => {
-      if (!existsSync("/run/systemd/system")) direct.start(missingNetworkMounts().filter(isSupervised));
-      return [];
-    },
-    "mounts-and-units": mounts,
-    nfs: nfsHealth(() => supervisedMounts(readText("/etc/fstab") ?? "", readText("/proc/self/mounts") ?? "")),
-    disks: checks.disks.problems,
-    "file-owners": pendingOwners(join(stateDirectory, "pending-owners"), runBriefly),
-    "boot-problems": () => recordedProblems(join(stateDirectory, "problems")),
-    "enabled-units": missingUnits(),
-    watchdog: checkWatchdog,
-    "bond-guards": bondGuardProblems(root, nativeProgram, runBriefly),
-    "agent-cpus": confinement.check,
-    ...(readText("/proc/cmdline")?.includes(" provision.verity=") === true && { "root-file": rootDamage() }),
-    updates: () => updater.problems(),
-    membership: () => joining.problems(),
-  };
-  const problems = new ProblemMonitor(sources, say);
-  // Until these have a result, the head keeps the failures from before a restart of the agent or the node.
-  const pendingChecks = (): string[] => [
-    ...checks.site.pending(),
-    ...(problems.hasResultOf(checks.spaceSource) ? [] : ["disk-space"]),
-    ...(problems.hasResultOf(mounts) ? [] : ["mounts"]),
-  ];
-  return { problems, pendingChecks };
-}
-
-/** Drops the mounts that have appeared since the last check, as the one that delayed the first report has. */
-function currentProblems(monitor: ProblemMonitor): readonly NodeProblem[] {
-  return monitor
-    .current()
-    .filter(
-      ({ kind, subject }) =>
-        kind !== "mount" || notMounted([subject], readText("/proc/self/mounts") ?? "").length > 0,
-    );
+/** Returns true if the machine is shutting down, and false if only the agent is being stopped. */
+function isMachineStopping(): Promise<boolean> {
+  return machineStops(say, join(stateDirectory, "stopping"));
 }
 
 async function checkRegularly(subject: ProblemMonitor | RootKeeper, signal: AbortSignal): Promise<void> {
@@ -404,7 +349,15 @@ async function checkRegularly(subject: ProblemMonitor | RootKeeper, signal: Abor
   }
 }
 
-// An agent that has stopped exits by itself; it must not wait for a connection to time out.
+/** Writes one line to the agent's log. The journal adds the time. */
+function say(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+// Without systemd the log is a file. The agent must keep running when that file system is full.
+process.stdout.on("error", () => undefined);
+
+// The exit is explicit, because an open connection would keep the process alive until it times out.
 run().then(
   () => process.exit(0),
   (error: unknown) => {

@@ -34,10 +34,10 @@ export class RebootOrder {
   };
 
   /**
-   * What the head answered to a report; only then is the node rebooted, as without its head it would not come back. It has to be due twice in a
-   * row, so that the end of the last job is on its way for the time between. Never rejects.
+   * Handles the reboot order in a response of the head. The node reboots only at such a moment, because it cannot boot without its head.
+   * The reboot must be due at two responses in a row, which gives the result of the last job time to arrive. Never rejects.
    */
-  async heard(when: RebootWhen | undefined): Promise<void> {
+  async received(when: RebootWhen | undefined): Promise<void> {
     if (when !== this.#when) {
       this.#when = when;
       this.#deps.members.drainOwn(when && { evicts: when === "now" });

@@ -5,8 +5,8 @@ import type { CredentialRequest } from "../../common/contract.ts";
 import { readJson, replaceFile } from "../lib/files.ts";
 
 /**
- * What the node proves itself with, made by the node itself. `stage` is how far the head is known to have gone along:
- * `made`: nothing is known; `exchanged`: it took the digest for the boot token; `announced`: it knows that the node is up.
+ * The secret with which the node authenticates, which it generates itself. `stage` is the last step that the head has confirmed:
+ * none (`made`), the exchange of the boot token for the secret's digest (`exchanged`), or the phase `up` (`announced`).
  */
 export type Credential = { secret: string; stage: "made" | "exchanged" | "announced" };
 
@@ -17,15 +17,15 @@ const stages: ReadonlySet<unknown> = new Set([
 ] satisfies Credential["stage"][]);
 
 /**
- * The credential of this boot: the one in the file, when an agent of this boot left one there, or a new one. It has to be
- * in the file (saveCredential) before its digest goes to the head: an agent that dies in between repeats the exchange with
- * the same digest and is not taken for somebody else. The boot token is the key, as /run may outlive a boot (kexec).
+ * Returns the credential that an earlier agent of this boot has saved, or a new one. Save it before its digest is sent to the head:
+ * an agent that is restarted in between must repeat the exchange with the same digest, or the head takes it for another client.
+ * The file names its boot by the boot token, because /run can outlive a boot (kexec).
  */
 export function openCredential(file: string, token: string): Credential {
   return read(file, token) ?? { secret: randomBytes(32).toString("hex"), stage: "made" };
 }
 
-/** Replaces the file in one step; nobody but its owner may read it. */
+/** Replaces the file atomically. Only its owner may read it. */
 export function saveCredential(file: string, token: string, { secret, stage }: Credential): void {
   savePrivate(file, { boot: digestOf(token), secret, stage });
 }
@@ -38,7 +38,7 @@ export function savePrivate(file: string, value: object): void {
   replaceFile(file, JSON.stringify(value));
 }
 
-/** What goes to the head in its place. */
+/** Returns the body of the token exchange. The head gets only the digest of the secret. */
 export function credentialRequest(credential: Credential): CredentialRequest {
   return { credentialDigest: digestOf(credential.secret) };
 }

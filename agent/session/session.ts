@@ -22,9 +22,9 @@ export type SessionDeps = {
   heartbeats: HeartbeatClient;
   machine: Machine;
   clock: SessionClock;
-  /** Called with the node's credential after every accepted report, and after every heartbeat that stands for one. */
-  reported?: (secret: string, answer: HeadResponse) => void;
-  /** Called when the head has accepted the credential, also after a restored head has refused it. */
+  /** Called with the node's credential after every accepted report, and after every heartbeat that replaces a report. */
+  reported?: (secret: string, response: HeadResponse) => void;
+  /** Called after each successful token exchange. The exchange is repeated if a head that was restored refuses the credential. */
   exchanged?: () => void;
   /** Returns what the node is waiting for before it reports that it is up, or undefined if it is ready. */
   waitingFor?: () => { text: string; unlimited?: UnlimitedWait } | undefined;
@@ -35,15 +35,17 @@ export type SessionDeps = {
   /** Set if `reported` runs the head's tasks. */
   takesTasks?: true;
   /** Called with the response to each report of what the node is waiting for. */
-  waited?: (answer: HeadResponse) => void;
-  /** One plain line per event, for the journal. */
+  waited?: (response: HeadResponse) => void;
+  /** Writes one line to the agent's log. */
   say: (line: string) => void;
 };
+
+type Stage = Credential["stage"];
 
 /** A required mount can be missing for hours, so the checks slow down after the first few. */
 const readyChecks = { firstMs: 250, firstCount: 20, laterMs: 2000 };
 
-/** Time and chance, as arguments, so that tests decide them. */
+/** The session gets its time and its random numbers from here, so that tests can control them. */
 export type SessionClock = {
   nowMs: () => number;
   /** Seconds since the node's kernel started. */
@@ -52,7 +54,7 @@ export type SessionClock = {
   sleep: (ms: number, signal: AbortSignal) => Promise<unknown>;
   /** Returns when to repeat work that began at `fromMs`, so that it shares a wake-up with other work. Default: after `periodMs`. */
   tickAfter?: (fromMs: number, periodMs: number) => number;
-  /** 0 to 1. */
+  /** Returns a random number from 0 to 1. */
   chance: () => number;
 };
 
@@ -60,11 +62,11 @@ export type SessionClock = {
  * Runs an agent's session with the head, from the boot token to the last report:
  *
  *     made ──POST /credential──▶ exchanged ──POST /phase up──▶ announced ──POST /report, heartbeats…
- *       ▲                                                          │ 403: not this boot's credential (any more)
+ *       ▲                                                          │ 403: the head does not know the credential
  *       └──────────────────────────────────────────────────────────┘
  *
- * It never gives up and never throws but for the abort of its signal: a head may be down for minutes, or be put back
- * from a backup that knows nothing of this boot.
+ * The stages are stored with the credential, so a restarted agent continues where it was. The session retries without limit,
+ * because a head may be down for minutes, or be restored from a backup that is older than this boot.
  */
 export class Session {
   readonly #deps: SessionDeps;
@@ -72,10 +74,10 @@ export class Session {
   readonly #sampler: Sampler;
   readonly #heartbeats: Heartbeats;
   #credential: Credential;
-  /** Refusals, of whatever request, since the last report that was taken. */
+  /** The number of requests that the head has refused since it last accepted a report. */
   #refusals = 0;
   #wasUp = false;
-  #silentSinceMs: number | undefined;
+  #outageSinceMs: number | undefined;
 
   constructor(deps: SessionDeps, signal: AbortSignal) {
     this.#deps = deps;
@@ -83,57 +85,89 @@ export class Session {
     this.#sampler = new Sampler(deps.machine);
     this.#heartbeats = new Heartbeats(deps.heartbeats, deps.say);
     this.#credential = openCredential(deps.credentialFile, deps.config.token);
-    this.#save();
+    this.#saveCredential();
   }
 
-  /** What the node can prove itself with now. */
-  get #secret(): string {
-    return this.#credential.stage === "made" ? this.#deps.config.token : this.#credential.secret;
+  /** Runs the session until the signal aborts, and then throws. */
+  async run(): Promise<never> {
+    for (;;) {
+      const { stage } = this.#credential;
+      const isAccepted = await this.#runStage(stage);
+      if (!isAccepted) await this.#returnToExchange(stage);
+    }
   }
 
   /**
-   * The last word, when the machine goes down; once `run` has ended. An agent that comes after it in the same boot, as
-   * after a soft reboot, says `up` again.
+   * Notifies the head that the machine is shutting down. Call it after `run` has ended.
+   * A later agent in the same boot, as after a soft reboot, then reports the phase `up` again.
    */
-  async sayStopping(limitMs: number): Promise<void> {
+  async reportStopping(limitMs: number): Promise<void> {
     const { head, clock, say } = this.#deps;
     const body: PhaseReport = { phase: "stopping", uptimeSeconds: clock.uptimeSeconds() };
     try {
       const { status } = await head.post("/phase", this.#secret, body, { limitMs });
       say(`notified the head that this node is shutting down (HTTP status ${status})`);
     } catch (error) {
-      say(`could not notify the head that this node is shutting down: ${textOf(error)}`);
+      say(`could not notify the head that this node is shutting down: ${describeError(error)}`);
     }
-    if (this.#credential.stage === "announced") this.#advance("exchanged");
+    if (this.#credential.stage === "announced") this.#enterStage("exchanged");
   }
 
-  /** Only ever ends by throwing, when the signal aborts. */
-  async run(): Promise<never> {
-    for (;;) {
-      const step = this.#credential.stage;
-      if (!(await this.#step(step))) await this.#refused(step);
-    }
-  }
-
-  async #step(stage: Credential["stage"]): Promise<boolean> {
+  /** Returns false if the head refuses a request of the stage. */
+  #runStage(stage: Stage): Promise<boolean> {
     switch (stage) {
-      case "made": {
-        const accepted = await this.#insist("/credential", () => credentialRequest(this.#credential));
-        if (!accepted) return false;
-        this.#advance("exchanged", "the head accepted this node's credential");
-        this.#deps.exchanged?.();
-        return true;
-      }
-      case "exchanged": {
-        const accepted = (await this.#awaitReady()) && (await this.#insist("/phase", () => this.#phaseUp()));
-        if (accepted) this.#advance("announced", "notified the head that this node is up");
-        return accepted;
-      }
-      case "announced": {
-        this.#wasUp = true;
-        return await this.#report();
-      }
+      case "made":
+        return this.#exchangeToken();
+      case "exchanged":
+        return this.#announceUp();
+      case "announced":
+        return this.#reportOnce();
     }
+  }
+
+  /** Exchanges the one-time boot token for the node's own credential. */
+  async #exchangeToken(): Promise<boolean> {
+    const isAccepted = await this.#postUntilAnswered("/credential", () =>
+      credentialRequest(this.#credential),
+    );
+    if (!isAccepted) return false;
+    this.#enterStage("exchanged", "the head accepted this node's credential");
+    this.#deps.exchanged?.();
+    return true;
+  }
+
+  /** Waits until the node is ready, and reports the phase `up`. */
+  async #announceUp(): Promise<boolean> {
+    if (!(await this.#awaitReady())) return false;
+    const isAccepted = await this.#postUntilAnswered("/phase", () => this.#phaseUp());
+    if (isAccepted) this.#enterStage("announced", "notified the head that this node is up");
+    return isAccepted;
+  }
+
+  /** Sends one heartbeat or report, and sleeps until the next is due. */
+  async #reportOnce(): Promise<boolean> {
+    this.#wasUp = true;
+    const startedMs = this.#deps.clock.nowMs();
+    const isAccepted = this.#heartbeats.areOffered
+      ? await this.#sendHeartbeat()
+      : await this.#postUntilAnswered("/report", () => this.#buildReport());
+    if (isAccepted) await this.#sleepUntil(this.#tickAfter(startedMs, reportIntervalMs));
+    return isAccepted;
+  }
+
+  /** Handles a refused request: the session starts again with the token exchange, after a growing delay. */
+  async #returnToExchange(stage: Stage): Promise<void> {
+    this.#refusals += 1;
+    if (this.#refusals === 1) this.#deps.say(refusalText[stage]);
+    if (stage !== "made") this.#enterStage("made");
+    this.#heartbeats.forget();
+    this.#sampler.notTaken();
+    await this.#backOff(refusedBackoff, this.#refusals);
+  }
+
+  /** The bearer token of requests: the boot token until it is exchanged, and then the credential. */
+  get #secret(): string {
+    return this.#credential.stage === "made" ? this.#deps.config.token : this.#credential.secret;
   }
 
   /** Reports what the node is waiting for until it is ready. Returns false if the head refuses such a report. */
@@ -144,8 +178,8 @@ export class Session {
     let [dueMs, checks] = [0, 0];
     for (let wait = waitingFor?.(); wait !== undefined; wait = waitingFor?.()) {
       if (clock.nowMs() >= dueMs) {
-        const { text: message, unlimited: unlimitedWait } = wait;
-        const report: PhaseReport = { phase: "waiting", message, ...(unlimitedWait && { unlimitedWait }) };
+        const report: PhaseReport = { phase: "waiting", message: wait.text };
+        if (wait.unlimited) report.unlimitedWait = wait.unlimited;
         if ((await this.#post("/phase", report)) === "refused") return false;
         dueMs = clock.nowMs() + reportIntervalMs;
       }
@@ -159,62 +193,51 @@ export class Session {
     return { phase: "up", reportFollows: true, uptimeSeconds: this.#deps.clock.uptimeSeconds() };
   }
 
-  /** Runs one report interval. Returns false if the head refuses the report. */
-  async #report(): Promise<boolean> {
-    const startedMs = this.#deps.clock.nowMs();
-    const goesOn = this.#heartbeats.areOffered
-      ? await this.#sendHeartbeat()
-      : await this.#insist("/report", () => this.#sample());
-    if (goesOn) await this.#sleepUntil(this.#tickAfter(startedMs, reportIntervalMs));
-    return goesOn;
-  }
-
-  #sample(): NodeReport {
-    const { clock } = this.#deps;
+  #buildReport(): NodeReport {
+    const { clock, takesTasks } = this.#deps;
     const updates = this.#deps.updates?.();
     const secrets = this.#deps.secrets?.();
-    return {
-      ...this.#sampler.next(clock.nowMs(), clock.uptimeSeconds()),
-      ...(updates && { updates }),
-      ...(secrets && { secrets }),
-      ...(this.#deps.takesTasks && { takesTasks: true }),
-    };
+    const report = { ...this.#sampler.next(clock.nowMs(), clock.uptimeSeconds()) };
+    if (updates) report.updates = updates;
+    if (secrets) report.secrets = secrets;
+    if (takesTasks) report.takesTasks = true;
+    return report;
   }
 
   /** Sends a heartbeat, and the report if it is needed. A failed report is not retried here, so that the heartbeats continue. */
   async #sendHeartbeat(): Promise<boolean> {
-    let report = this.#sample();
+    let report = this.#buildReport();
     const next = await this.#heartbeats.send(report);
     if (next.kind === "nothing") return true;
     if (next.kind === "current") {
-      this.#answered();
+      this.#logOutageEnd();
       this.#deps.reported?.(this.#secret, next.response);
       return true;
     }
     if (next.kind === "complete-report") {
       this.#sampler.notTaken();
       // A second reading of the load would cover only a few milliseconds.
-      report = { ...this.#sample(), load: report.load };
+      report = { ...this.#buildReport(), load: report.load };
     }
     const outcome = await this.#post("/report", report);
-    if (typeof outcome === "string") this.#answered();
+    if (typeof outcome === "string") this.#logOutageEnd();
     else {
-      // Otherwise an outage would give every node something to report, and they would all connect when the head returns.
+      // The inventory is sent again only if this report had it. Otherwise every node would connect at once after an outage.
       if (hasInventory(report)) this.#sampler.notTaken();
       this.#heartbeats.failed(this.#deps.clock.chance());
-      this.#unanswered("/report", outcome.failure);
+      this.#logOutageStart("/report", outcome.failure);
     }
     return outcome !== "refused";
   }
 
-  #reportAccepted(report: NodeReport, answer: HeadResponse): void {
+  #reportAccepted(report: NodeReport, response: HeadResponse): void {
     const { credentialDigest } = credentialRequest(this.#credential);
     this.#refusals = 0;
-    this.#sampler.accepted({ byNewHead: this.#heartbeats.accepted(report, answer, credentialDigest) });
-    this.#deps.reported?.(this.#secret, answer);
+    this.#sampler.accepted({ byNewHead: this.#heartbeats.accepted(report, response, credentialDigest) });
+    this.#deps.reported?.(this.#secret, response);
   }
 
-  /** Until the next report is due, or a bond has changed. */
+  /** Sleeps until `dueMs`, or until a bond changes. */
   async #sleepUntil(dueMs: number): Promise<void> {
     const { clock } = this.#deps;
     for (;;) {
@@ -229,16 +252,16 @@ export class Session {
     return this.#deps.clock.tickAfter?.(fromMs, periodMs) ?? fromMs + periodMs;
   }
 
-  /** Posts until the head answers. True: it accepted; false: it refused, and would again. */
-  async #insist(path: string, body: () => object): Promise<boolean> {
+  /** Repeats a request until the head accepts or refuses it. Returns false if it refuses, because a repetition would not help. */
+  async #postUntilAnswered(path: string, body: () => object): Promise<boolean> {
     for (let attempt = 1; ; attempt++) {
       const outcome = await this.#post(path, body());
       if (outcome === "accepted" || outcome === "refused") {
-        this.#answered();
+        this.#logOutageEnd();
         return outcome === "accepted";
       }
       this.#sampler.notTaken();
-      this.#unanswered(path, outcome.failure);
+      this.#logOutageStart(path, outcome.failure);
       await this.#backOff(unansweredBackoff, attempt);
     }
   }
@@ -246,57 +269,49 @@ export class Session {
   async #post(path: string, body: object): Promise<"accepted" | "refused" | { failure: string }> {
     const { head } = this.#deps;
     try {
-      const answer = await head.post(path, this.#secret, body, { signal: this.#signal });
-      const { status } = answer;
+      const response = await head.post(path, this.#secret, body, { signal: this.#signal });
+      const { status } = response;
       if (status >= 200 && status < 300) {
-        if (path === "/report") this.#reportAccepted(body as NodeReport, answer);
-        if ("phase" in body && body.phase === "waiting") this.#deps.waited?.(answer);
+        if (path === "/report") this.#reportAccepted(body as NodeReport, response);
+        if ("phase" in body && body.phase === "waiting") this.#deps.waited?.(response);
         return "accepted";
       }
-      // 404: the node is not in the inventory any more. It may be added again.
+      // With 404 the node has been removed from the inventory. The session continues, because the node may be added again.
       if (status === 401 || status === 403 || status === 404) return "refused";
       return { failure: `HTTP status ${status}` };
     } catch (error) {
       this.#signal.throwIfAborted();
-      return { failure: textOf(error) };
+      return { failure: describeError(error) };
     }
   }
 
-  async #refused(stage: Credential["stage"]): Promise<void> {
-    this.#refusals += 1;
-    if (this.#refusals === 1) this.#deps.say(refusalText[stage]);
-    if (stage !== "made") this.#advance("made");
-    this.#heartbeats.forget();
-    this.#sampler.notTaken();
-    await this.#backOff(refusedBackoff, this.#refusals);
-  }
-
-  #advance(stage: Credential["stage"], line?: string): void {
+  #enterStage(stage: Stage, line?: string): void {
     this.#credential = { ...this.#credential, stage };
-    this.#save();
+    this.#saveCredential();
     if (line !== undefined) this.#deps.say(line);
   }
 
-  /** An agent that cannot write to /run works all the same, as long as it lives. */
-  #save(): void {
+  /** A failure is only logged, because the agent needs the file only after a restart. */
+  #saveCredential(): void {
     const { credentialFile, config, say } = this.#deps;
     try {
       saveCredential(credentialFile, config.token, this.#credential);
     } catch (error) {
-      say(`cannot save the credential to ${credentialFile}: ${textOf(error)}`);
+      say(`cannot save the credential to ${credentialFile}: ${describeError(error)}`);
     }
   }
 
-  #unanswered(path: string, failure: string): void {
-    if (this.#silentSinceMs !== undefined) return; // said so already
-    this.#silentSinceMs = this.#deps.clock.nowMs();
+  /** Logs only the first failed request of an outage. */
+  #logOutageStart(path: string, failure: string): void {
+    if (this.#outageSinceMs !== undefined) return;
+    this.#outageSinceMs = this.#deps.clock.nowMs();
     this.#deps.say(`request to the head failed: POST ${this.#deps.config.url}${path} (${failure}); retrying`);
   }
 
-  #answered(): void {
-    if (this.#silentSinceMs === undefined) return;
-    const seconds = Math.round((this.#deps.clock.nowMs() - this.#silentSinceMs) / 1000);
-    this.#silentSinceMs = undefined;
+  #logOutageEnd(): void {
+    if (this.#outageSinceMs === undefined) return;
+    const seconds = Math.round((this.#deps.clock.nowMs() - this.#outageSinceMs) / 1000);
+    this.#outageSinceMs = undefined;
     this.#deps.say(`the head is responding again after ${seconds} s`);
   }
 
@@ -309,11 +324,12 @@ export class Session {
   }
 }
 
-function textOf(error: unknown): string {
+/** Unlike `messageOf`, this returns the name of an error that has no message. */
+function describeError(error: unknown): string {
   return error instanceof Error ? error.message || error.name : String(error);
 }
 
-const refusalText: Readonly<Record<Credential["stage"], string>> = {
+const refusalText: Readonly<Record<Stage, string>> = {
   made:
     "the head rejected the boot token: it is already used or unknown, or the node is not in the inventory. " +
     "Reboot the node to get a new token; until then the agent retries periodically",

@@ -168,6 +168,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "agent/limits": agent("jobs/user-names.ts"),
   "agent/updates": agent("probes", "peers/verify.ts", "session/authorities.ts"),
   "agent/membership": agent(...agentModules, "session"),
+  "agent/wiring": agent("confinement", "health", "probes", "problems", "root-disk", "storage"),
   "agent/main.ts": ["agent"],
   "agent/head-main.ts": ["agent"],
 };
@@ -254,6 +255,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "agent/peers": ["acknowledged.ts", "link.ts", "mesh.ts"],
   "agent/storage": [
     "device.ts",
+    "disk-changes.ts",
     "execute.ts",
     "main.ts",
     "md-control.ts",

@@ -164,7 +164,7 @@ function runAgent(storage: StorageReport | undefined): Promise<never> {
       void joining
         .reported(secret, response.members, response.membersDelta)
         .then(() => updater.announced(secret, response.updates));
-      void order.heard(response.reboot);
+      void order.received(response.reboot);
     },
     say,
   });

@@ -28,7 +28,7 @@ function scene(jobs: { guests?: number; own?: number } = {}) {
     },
   });
   const rebootsAfter = async (reports: number, when?: RebootWhen): Promise<number> => {
-    for (let report = 0; report < reports; report += 1) await order.heard(when);
+    for (let report = 0; report < reports; report += 1) await order.received(when);
     return node.reboots;
   };
   return { node, members, order, rebootsAfter };
@@ -84,6 +84,6 @@ test("a reboot that the head has put off is tried again after each report", asyn
     ownJobs: () => 0,
     reboot,
   });
-  for (let report = 0; report < 10; report += 1) await order.heard("now");
+  for (let report = 0; report < 10; report += 1) await order.received("now");
   assert.equal(calls, 3);
 });

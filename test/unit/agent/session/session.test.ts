@@ -232,7 +232,7 @@ describe("session with the head", timeLimit(60), () => {
     const agent = start();
     await head.until(reported(1));
     await agent.halt();
-    await agent.session.sayStopping(1000);
+    await agent.session.reportStopping(1000);
     await agents.pop()?.stop();
     const last = head.received.at(-1);
     assert.deepEqual(
