@@ -16,7 +16,7 @@ export function authorityOf({ tls }: AgentConfig, configFile: string): (() => st
 export function parseConfig(text: string, file: string): AgentConfig {
   const value = parseObject(text, file);
   const { url, node, token, ports, tls } = value;
-  const faults = [
+  const errors = [
     isHttpUrl(url) ? [] : ["url: expected http://HOST:PORT/PATH"],
     isText(node) ? [] : ["node: missing"],
     isText(token) ? [] : ["token: missing"],
@@ -25,7 +25,7 @@ export function parseConfig(text: string, file: string): AgentConfig {
       : ["ports: expected a list of interface names"],
     tls === undefined || typeof tls === "boolean" ? [] : ["tls: expected true or false"],
   ].flat();
-  if (faults.length > 0) throw new Error(`${file}: ${faults.join("; ")}`);
+  if (errors.length > 0) throw new Error(`${file}: ${errors.join("; ")}`);
   return {
     url,
     node,

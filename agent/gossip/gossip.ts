@@ -29,10 +29,13 @@ export type GossipDeps = {
 export type Outgoing = { to: Peer; bytes: Buffer };
 
 /** The reason why a datagram was rejected. */
-export type Refusal = DecodeCode | "misdirected" | "unknown sender" | "replayed" | "earlier life";
+export type DatagramRefusal = DecodeCode | "misdirected" | "unknown sender" | "replayed" | "earlier life";
 
 /** The result of `receive`. `from` is the sender's ID, and is set only if the message was authenticated. */
-export type Received = { outgoing: readonly Outgoing[]; refused?: { reason: Refusal; from?: number } };
+export type Received = {
+  outgoing: readonly Outgoing[];
+  refused?: { reason: DatagramRefusal; from?: number };
+};
 
 type Saying = { entries?: Buffer; verdicts?: readonly Verdict[]; answer?: boolean };
 
@@ -168,7 +171,7 @@ export class Gossip {
 
   readonly #isMember = (id: number): boolean => this.#roster.byId.has(id);
 
-  #read(bytes: Buffer): GossipMessage | { reason: Refusal } {
+  #read(bytes: Buffer): GossipMessage | { reason: DatagramRefusal } {
     try {
       return decodeMessage(bytes, this.#roster.keys);
     } catch (error) {
@@ -318,7 +321,7 @@ export class Gossip {
   }
 }
 
-function refusal(reason: Refusal, from: number): Received {
+function refusal(reason: DatagramRefusal, from: number): Received {
   return { outgoing: [], refused: { reason, from } };
 }
 

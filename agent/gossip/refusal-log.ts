@@ -1,8 +1,8 @@
 import { RepeatFilter } from "../../common/repeat-filter.ts";
-import type { Refusal } from "./gossip.ts";
+import type { DatagramRefusal } from "./gossip.ts";
 import { decodeTexts } from "./message.ts";
 
-const texts: Readonly<Record<Refusal, string>> = {
+const texts: Readonly<Record<DatagramRefusal, string>> = {
   ...decodeTexts,
   misdirected: "addressed to another cluster member",
   "unknown sender": "the sender is not a cluster member",
@@ -11,11 +11,11 @@ const texts: Readonly<Record<Refusal, string>> = {
 };
 
 /** Rate-limits log lines about rejected messages to one per minute for each sender and reason. Suppressed lines are counted. */
-export class RefusalLog {
+export class DatagramRefusalLog {
   readonly #repeats = new RepeatFilter(60_000, 256);
 
   /** Returns the line to log, or undefined if it is suppressed. `sender` is a member's name or an address. */
-  note(reason: Refusal, sender: string, nowMs: number): string | undefined {
+  note(reason: DatagramRefusal, sender: string, nowMs: number): string | undefined {
     const key = `${reason} ${sender}`;
     if (this.#repeats.isRepeat(key, nowMs)) return undefined;
     const repeats = this.#repeats.startInterval(key, nowMs);

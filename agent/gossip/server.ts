@@ -4,7 +4,7 @@ import { bootClockMs } from "./clock.ts";
 import { Gossip, type Outgoing, type OwnLoad } from "./gossip.ts";
 import type { MembershipSource } from "./membership.ts";
 import { shortestPeriodMs } from "./plan.ts";
-import { RefusalLog } from "./refusal-log.ts";
+import { DatagramRefusalLog } from "./refusal-log.ts";
 import { GossipSocket } from "./socket.ts";
 import type { LoadTable } from "./table.ts";
 
@@ -38,7 +38,7 @@ const freshForMs = 5;
 export class GossipServer {
   readonly #deps: GossipServerDeps;
   readonly #gossip: Gossip;
-  readonly #refusals = new RefusalLog();
+  readonly #refusals = new DatagramRefusalLog();
   readonly #endMembership: () => void;
   #socket: GossipSocket | undefined;
   #cancelWake: (() => void) | undefined;

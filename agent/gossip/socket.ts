@@ -46,8 +46,9 @@ function openLibc() {
     __errno_location: { arguments: [], return: "u64" },
   });
   const errno = functions.__errno_location();
-  const fault = (what: string): Error => new Error(`${what}: ${getSystemErrorMessage(-getInt32(errno, 0))}`);
-  return { ...functions, getRawPointer, fault };
+  const lastError = (what: string): Error =>
+    new Error(`${what}: ${getSystemErrorMessage(-getInt32(errno, 0))}`);
+  return { ...functions, getRawPointer, lastError };
 }
 
 let openedLibc: ReturnType<typeof openLibc> | undefined;
@@ -74,9 +75,9 @@ export class GossipSocket {
     this.address = address;
     this.#port = port;
     this.#fd = libc.socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (this.#fd < 0) throw libc.fault("cannot create a UDP socket");
+    if (this.#fd < 0) throw libc.lastError("cannot create a UDP socket");
     if (!this.#set(SO_TIMESTAMP, 1) || libc.bind(this.#fd, this.#nameOf(address), nameBytes) < 0) {
-      const error = libc.fault(`cannot listen on ${address}:${port}`);
+      const error = libc.lastError(`cannot listen on ${address}:${port}`);
       this.close();
       throw error;
     }
@@ -117,7 +118,7 @@ export class GossipSocket {
       this.#nameOf(address),
       nameBytes,
     );
-    if (sent < 0n) throw this.#libc.fault("cannot send a UDP packet");
+    if (sent < 0n) throw this.#libc.lastError("cannot send a UDP packet");
   }
 
   close(): void {

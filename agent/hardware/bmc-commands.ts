@@ -29,7 +29,7 @@ const busyAttempts = 10;
 type Request = [command: keyof typeof commands, ...data: number[]];
 
 /** A refusal of the BMC, as opposed to a lost response. */
-export class Refusal extends Error {}
+export class BmcRefusal extends Error {}
 
 /** Sends IPMI commands to the machine's BMC, and repeats them while it is busy. */
 export class Bmc {
@@ -49,7 +49,7 @@ export class Bmc {
       const code = response[0] ?? 0xff;
       if (code === 0) return response.subarray(1);
       if (!busyCodes.has(code) && (code !== noResponseCode || attempt === busyAttempts))
-        throw new Refusal(`the BMC refused ${command} (completion code 0x${code.toString(16)})`);
+        throw new BmcRefusal(`the BMC refused ${command} (completion code 0x${code.toString(16)})`);
       await sleep(this.#pauseMs);
     }
     throw new Error(`the BMC stayed busy during ${command}`);
@@ -58,7 +58,7 @@ export class Bmc {
   /** Like `send`, but returns undefined if the BMC refuses. */
   attempt(...request: Request): Promise<Buffer | undefined> {
     return this.send(...request).catch((error: unknown) => {
-      if (error instanceof Refusal) return undefined;
+      if (error instanceof BmcRefusal) return undefined;
       throw error;
     });
   }

@@ -1,6 +1,6 @@
 import { bmcAccountName, type BmcNetwork, type BmcTask } from "../../common/tasks.ts";
 import { checkAddressIsFree, chooseChannel, readChannels } from "./bmc-channel.ts";
-import { addressSources, Bmc, lan, Refusal } from "./bmc-commands.ts";
+import { addressSources, Bmc, lan, BmcRefusal } from "./bmc-commands.ts";
 import type { IpmiLink } from "./ipmi-device.ts";
 
 const progress = { complete: 0, started: 1, commit: 2 } as const;
@@ -79,7 +79,7 @@ async function enableIpmi(bmc: Bmc, channel: number): Promise<void> {
 async function setNetwork(bmc: Bmc, channel: number, network: BmcNetwork): Promise<void> {
   const write = ([name, bytes]: LanValue): Promise<Buffer> =>
     bmc.send("Set LAN Configuration", channel, lan[name], ...bytes).catch((error: unknown) => {
-      throw error instanceof Refusal ? new Refusal(`cannot set the ${name}: ${error.message}`) : error;
+      throw error instanceof BmcRefusal ? new BmcRefusal(`cannot set the ${name}: ${error.message}`) : error;
     });
   const mark = (state: number): Promise<unknown> =>
     bmc.attempt("Set LAN Configuration", channel, lan.progress, state);

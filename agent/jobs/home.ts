@@ -68,8 +68,8 @@ export class JobHome {
     all: (request: RunRequest, selection: Selection, job: JobWords) => void,
   ): void {
     const parsed = parseRunRequest(words);
-    if ("faults" in parsed) {
-      refuse(connection, `invalid request: ${parsed.faults.join("; ")}`);
+    if ("errors" in parsed) {
+      refuse(connection, `invalid request: ${parsed.errors.join("; ")}`);
       return;
     }
     const selection = this.#select(connection, parsed);

@@ -52,25 +52,25 @@ export function tableWidthOf({ tableWidth }: LocalRequest): number | undefined {
   return typeof tableWidth === "number" && tableWidth >= 1 ? Math.floor(tableWidth) : undefined;
 }
 
-/** The request, or every fault of it. */
-export function parseRunRequest(request: LocalRequest): RunRequest | { faults: string[] } {
-  const faults: string[] = [];
+/** Returns the request, or all its errors. */
+export function parseRunRequest(request: LocalRequest): RunRequest | { errors: string[] } {
+  const errors: string[] = [];
   const flag = (name: string): boolean => {
     const value = request[name] ?? false;
-    if (typeof value !== "boolean") faults.push(`${name}: expected true or false`);
+    if (typeof value !== "boolean") errors.push(`${name}: expected true or false`);
     return value === true;
   };
   const text = (name: string): string | undefined => {
     const value = request[name];
     if (value !== undefined && (typeof value !== "string" || value === ""))
-      faults.push(`${name}: expected a non-empty string`);
+      errors.push(`${name}: expected a non-empty string`);
     return typeof value === "string" ? value : undefined;
   };
   const number = (name: string, most: number): number | undefined => {
     const value = request[name];
     if (value === undefined) return undefined;
     if (typeof value !== "number" || !Number.isInteger(value) || value < 1 || value > most)
-      faults.push(`${name}: expected an integer from 1 to ${most}`);
+      errors.push(`${name}: expected an integer from 1 to ${most}`);
     return Number(value);
   };
   const nodes = text("nodes");
@@ -80,7 +80,7 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { faults: s
   const tableWidth = tableWidthOf(request);
   const architecture = parseJobArchitecture(request["architecture"]);
   if (architecture === undefined && request["architecture"] !== undefined)
-    faults.push("architecture: expected amd64, arm64 or any");
+    errors.push("architecture: expected amd64, arm64 or any");
   const parsed: RunRequest = {
     ...(architecture === undefined ? {} : { architecture }),
     ...(nodes === undefined ? {} : { nodes }),
@@ -102,5 +102,5 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { faults: s
     recipe: flag("recipe"),
     ...(flag("task") && { task: true }),
   };
-  return faults.length > 0 ? { faults } : parsed;
+  return errors.length > 0 ? { errors } : parsed;
 }

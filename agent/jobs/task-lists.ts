@@ -31,7 +31,7 @@ export function followList(
 ): void {
   const request = parseRunRequest({ ...words, task: true });
   const { list: name, directory } = words;
-  if ("faults" in request) return refuse(connection, `invalid request: ${request.faults.join("; ")}`);
+  if ("errors" in request) return refuse(connection, `invalid request: ${request.errors.join("; ")}`);
   if (typeof name !== "string" || typeof directory !== "string")
     return refuse(connection, "invalid request: list and directory: expected strings");
   const list: List = { request, uid: connection.caller.uid, directory };

@@ -41,12 +41,12 @@ export function ask(path: string, request: object, listener: Listener): Socket {
       socket.destroy();
     }
   });
-  socket.on("error", (error) => (problem ??= connectProblem(path, error)));
+  socket.on("error", (error) => (problem ??= connectErrorText(path, error)));
   socket.on("close", () => listener.end(problem));
   return socket;
 }
 
-function connectProblem(path: string, error: NodeJS.ErrnoException): string {
+function connectErrorText(path: string, error: NodeJS.ErrnoException): string {
   switch (error.code) {
     case "ENOENT":
     case "ECONNREFUSED":

@@ -19,7 +19,7 @@ export class RebootOrder {
   #when: RebootWhen | undefined;
   #wasDue = false;
   #begun = false;
-  #fault: string | undefined;
+  #error: string | undefined;
 
   constructor(deps: RebootOrderDeps) {
     this.#deps = deps;
@@ -29,8 +29,8 @@ export class RebootOrder {
   report = (): JobsReport | undefined => {
     const jobs = this.#deps.jobs();
     if (jobs === undefined || this.#when === undefined) return jobs;
-    const fault = this.#fault === undefined ? {} : { fault: this.#fault };
-    return { ...jobs, reboot: { jobsLeft: this.#jobsLeft(), ...fault } };
+    const failure = this.#error === undefined ? {} : { fault: this.#error };
+    return { ...jobs, reboot: { jobsLeft: this.#jobsLeft(), ...failure } };
   };
 
   /**
@@ -48,9 +48,9 @@ export class RebootOrder {
     this.#begun = true;
     try {
       if ((await this.#deps.reboot()) === "later") this.#begun = false;
-      this.#fault = undefined;
+      this.#error = undefined;
     } catch (error) {
-      this.#fault = shortText(messageOf(error));
+      this.#error = shortText(messageOf(error));
       this.#begun = false;
     }
   }

@@ -71,8 +71,8 @@ export function judgeFiles(
         unshared: path,
       };
     }
-    const obstacle = obstacleOf(file, owner, names.get(file.inode)?.length ?? 0);
-    if (obstacle !== undefined) return { blocker: `its temporary file ${escapeControls(path)} ${obstacle}` };
+    const refusal = refusalOf(file, owner, names.get(file.inode)?.length ?? 0);
+    if (refusal !== undefined) return { blocker: `its temporary file ${escapeControls(path)} ${refusal}` };
     tree.entries += 1;
     tree.bytes += file.bytes;
   }
@@ -99,7 +99,7 @@ function isPrivate({ use, mode }: LocalFile): boolean {
 }
 
 /** Returns why a copy could not take the place of this file. `names`: how many of its hard links the job has used. */
-function obstacleOf(file: LocalFile, { uid, gid }: Owner, names: number): string | undefined {
+function refusalOf(file: LocalFile, { uid, gid }: Owner, names: number): string | undefined {
   if (file.use !== "created" && file.use !== "renamed") return "has been used by a process outside the job";
   if (![S_IFREG, S_IFDIR, S_IFLNK].includes(file.mode & S_IFMT)) return "is a named pipe or a socket";
   if (file.uid !== uid || file.gid !== gid) return "belongs to another user or group";

@@ -313,10 +313,10 @@ export class OutgoingMove {
     this.#frozenResources = resources;
     const trees = await this.#movableTrees(resources);
     const use = { description: job.description, open: resources.open, trees };
-    const obstacle =
+    const refusal =
       this.#tooOldFor(resources.open, trees) ??
       (await openFileDifference(this.#context, use, this.#plan.target));
-    if (obstacle !== undefined) throw new Error(obstacle);
+    if (refusal !== undefined) throw new Error(refusal);
     await this.#sendTrees(trees, channel);
     const uncompared = await uncomparedFiles(this.#context, use);
     const [identities] = await Promise.all([

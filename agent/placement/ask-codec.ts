@@ -1,5 +1,5 @@
 import type { Estimate } from "./estimate.ts";
-import type { Refusal, Turn } from "./request.ts";
+import type { PlacementRefusal, Turn } from "./request.ts";
 import type { Reply, JobAsk } from "./reserve.ts";
 
 /**
@@ -20,7 +20,7 @@ import type { Reply, JobAsk } from "./reserve.ts";
  *     7 OFFER    queue u32: the node has a slot for that queue. The requester replies with an ASK or a DECLINE.
  *     8 DECLINE  queue u32
  */
-const refusals: readonly Refusal[] = [
+const refusals: readonly PlacementRefusal[] = [
   ...(["unheard", "silent", "dead", "left", "blocked", "draining", "leaving"] as const),
   ...(["full", "memory", "swapping", "user", "architecture"] as const),
 ];

@@ -8,7 +8,7 @@ import {
   needsOf,
   passingRefusals,
   type PlacementRequest,
-  type Refusal,
+  type PlacementRefusal,
 } from "./request.ts";
 import { type Cost, costOf } from "./score.ts";
 
@@ -49,7 +49,7 @@ export type Candidate = {
   score: number;
 };
 
-export type Excluded = { id: number; name: string; refusal: Refusal };
+export type Excluded = { id: number; name: string; refusal: PlacementRefusal };
 
 /**
  * Where a job should run. `home`: on the node where it was submitted. `ask`: `ids` lists the nodes to request a
@@ -187,7 +187,7 @@ function candidateOf(
   request: PlacementRequest,
   needs: JobNeeds,
   chooser: Chooser,
-): Candidate | Refusal {
+): Candidate | PlacementRefusal {
   const home = node.id === chooser.home;
   const refusal = stateRefusal(node, home, request.uid);
   if (refusal !== undefined) return refusal;
@@ -220,7 +220,7 @@ function candidateOf(
  * Returns the reason why a node cannot accept the job because of the node's state or settings, or undefined if there is
  * no such reason. Always returns undefined for the home node.
  */
-export function stateRefusal(node: NodeView, home: boolean, uid: number): Refusal | undefined {
+export function stateRefusal(node: NodeView, home: boolean, uid: number): PlacementRefusal | undefined {
   if (home) return undefined;
   if (node.state === "suspect") return "silent";
   if (node.state !== "alive") return node.state;

@@ -78,7 +78,7 @@ export function needsOf(request: Pick<PlacementRequest, "cores" | "memoryMiB">):
 }
 
 /** The reasons why a node cannot accept a job. `refusalText` below explains each one. */
-export type Refusal =
+export type PlacementRefusal =
   | "unheard"
   | "silent"
   | "dead"
@@ -93,7 +93,7 @@ export type Refusal =
   | "architecture";
 
 /** The text of each refusal, which follows the node's name in messages. */
-export const refusalText: Readonly<Record<Refusal, string>> = {
+export const refusalText: Readonly<Record<PlacementRefusal, string>> = {
   unheard: "has not reported its load",
   silent: "has not reported its load recently",
   dead: "is dead",
@@ -109,7 +109,7 @@ export const refusalText: Readonly<Record<Refusal, string>> = {
 };
 
 /** The refusals that are temporary. A job that gets one of them may wait and try again. */
-export const passingRefusals: ReadonlySet<Refusal> = new Set([
+export const passingRefusals: ReadonlySet<PlacementRefusal> = new Set([
   "unheard",
   "silent",
   "full",

@@ -9,7 +9,7 @@ import {
   strained,
   traceOf,
 } from "./estimate.ts";
-import type { Excess, JobNeeds, Refusal, Turn } from "./request.ts";
+import type { Excess, JobNeeds, PlacementRefusal, Turn } from "./request.ts";
 import { type RemoteQueue, Waitlist } from "./waitlist.ts";
 
 /**
@@ -29,7 +29,7 @@ export type JobAsk = JobNeeds & {
  */
 export type Reply =
   | { kind: "accepted"; reservation: number; estimate: Estimate }
-  | { kind: "refused"; refusal: Refusal; estimate: Estimate };
+  | { kind: "refused"; refusal: PlacementRefusal; estimate: Estimate };
 
 /** This node's state and settings, which determine whether it accepts a reservation request. */
 export type Host = {
@@ -67,7 +67,7 @@ type Running = PlacedJob & { guest: boolean; job: RunningJob; reported: boolean 
  */
 export const reservationMs = 5000;
 
-/** The maximum number of pending reservations. Only a faulty submitter would cause more. */
+/** The maximum number of pending reservations. Only a broken submitter would cause more. */
 const mostReservations = 4096;
 
 /**
@@ -181,7 +181,7 @@ export class Reservations {
     return { guests: this.guests, own: this.own, owedMiB };
   }
 
-  #refusal(ask: JobAsk, host: Host, estimate: Estimate): Refusal | undefined {
+  #refusal(ask: JobAsk, host: Host, estimate: Estimate): PlacementRefusal | undefined {
     if (ask.architecture !== undefined && !canRun(host, ask.architecture)) return "architecture";
     if (host.leaving) return "leaving";
     if (host.drained) return "draining";

@@ -1,5 +1,5 @@
 import { type Estimate, fits } from "./estimate.ts";
-import type { JobNeeds, Refusal, Turn } from "./request.ts";
+import type { JobNeeds, PlacementRefusal, Turn } from "./request.ts";
 
 /** A queue of waiting jobs on the member `from`. */
 export type RemoteQueue = { from: number; queue: number };
@@ -13,11 +13,11 @@ export const listedMs = 15_000;
 /** How long a slot is held for a queue whose home node does not reply to the offer. */
 const offerMs = 1000;
 
-/** The maximum number of queues. Only a faulty submitter would cause more. */
+/** The maximum number of queues. Only a broken submitter would cause more. */
 const mostEntries = 4096;
 
 /** Returns whether a job that gets this refusal is put on the node's waitlist. */
-export function waitsInTurn(refusal: Refusal): boolean {
+export function waitsInTurn(refusal: PlacementRefusal): boolean {
   return refusal === "full" || refusal === "memory";
 }
 
@@ -39,8 +39,12 @@ export class Waitlist {
   admit(
     { turn, cores, memoryMiB }: JobNeeds & { turn?: Turn },
     from: number,
-    { refusal, estimate, nowMs }: { refusal: Refusal | undefined; estimate: Estimate; nowMs: number },
-  ): Refusal | undefined {
+    {
+      refusal,
+      estimate,
+      nowMs,
+    }: { refusal: PlacementRefusal | undefined; estimate: Estimate; nowMs: number },
+  ): PlacementRefusal | undefined {
     if (turn === undefined) return refusal;
     const key = keyOf({ from, queue: turn.queue });
     const wasListed = this.#entries.delete(key);

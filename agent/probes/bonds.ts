@@ -68,12 +68,12 @@ function portOf(fields: Fields, aggregator: Fields | undefined, all: readonly Fi
   const count = Number(fields.get("Link Failure Count") ?? 0);
   const failures = Number.isInteger(count) ? count : 0;
   const up = fields.get("MII Status") === "up";
-  const reason = up && aggregator !== undefined ? lacpFault(fields, aggregator, all) : undefined;
+  const reason = up && aggregator !== undefined ? lacpProblem(fields, aggregator, all) : undefined;
   return [reason === undefined ? { name, up, failures } : { name, up: false, failures, reason }];
 }
 
 /** Returns why a member with a link carries no traffic. */
-function lacpFault(member: Fields, aggregator: Fields, all: readonly Fields[]): string | undefined {
+function lacpProblem(member: Fields, aggregator: Fields, all: readonly Fields[]): string | undefined {
   if (member.get("Aggregator ID") !== aggregator.get("Aggregator ID"))
     return isStandby(member, aggregator, all) ? undefined : "outside the active LACP aggregator";
   // Without a partner, the driver uses one member as an ordinary link.

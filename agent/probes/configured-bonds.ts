@@ -34,7 +34,7 @@ export function compareBonds(
     ...found.map((bond) => {
       const wanted = configured.find(({ name }) => name === bond.name);
       if (wanted === undefined) return bond;
-      const reason = bond.reason ?? bondFault(root, bond, wanted);
+      const reason = bond.reason ?? bondProblem(root, bond, wanted);
       const ports = [...bond.ports, ...missingMembers(root, bond, wanted)];
       return { ...bond, ports, ...(reason !== undefined && { reason }) };
     }),
@@ -57,7 +57,7 @@ function missingMembers(root: string, { ports }: BondState, wanted: ConfiguredBo
     });
 }
 
-function bondFault(
+function bondProblem(
   root: string,
   bond: BondState,
   { name, mode, lacksTarget, guard }: ConfiguredBond,

@@ -8,7 +8,7 @@ import { loadKernel } from "./kernel-loader.ts";
 
 export type Kexec = {
   /** Returns why this machine cannot use kexec, as far as is known without an attempt. */
-  obstacle: () => string | undefined;
+  refusal: () => string | undefined;
   load: (urls: BootFileUrls, commandLine: string, credential: string) => Promise<void>;
   unload: () => Promise<void>;
   /** Asks init to shut down in order, and then to start the loaded kernel. */
@@ -26,7 +26,7 @@ export function machineKexec(
 ): Kexec {
   const hasSystemd = (): boolean => existsSync("/run/systemd/system");
   return {
-    obstacle: () => {
+    refusal: () => {
       const disabled = readText("/proc/sys/kernel/kexec_load_disabled");
       if (disabled === undefined) return "the running kernel was built without kexec";
       if (disabled !== "0") return "kexec is turned off by the sysctl kernel.kexec_load_disabled";

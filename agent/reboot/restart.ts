@@ -24,7 +24,7 @@ const limitMs = 20_000;
  */
 export async function restart(deps: RestartDeps): Promise<"later" | undefined> {
   const { kexec, say } = deps;
-  const next = await askHead(deps, kexec.obstacle());
+  const next = await askHead(deps, kexec.refusal());
   if (next.kind === "later") return "later";
   if (next.kind === "kexec") {
     try {
@@ -43,8 +43,8 @@ export async function restart(deps: RestartDeps): Promise<"later" | undefined> {
 }
 
 async function askHead({ head, credential }: RestartDeps, reason: string | undefined): Promise<NextBoot> {
-  const obstacle = shortText(reason);
-  const request: NextBootRequest = { architecture: ownArchitecture, ...(obstacle && { obstacle }) };
+  const refusal = shortText(reason);
+  const request: NextBootRequest = { architecture: ownArchitecture, ...(refusal && { obstacle: refusal }) };
   const { status, body } = await head.post("/next-boot", credential(), request, { limitMs });
   if (status >= 500) throw new Error(`the head returned HTTP status ${status}`);
   // A head of an earlier release does not have this route.

@@ -3,7 +3,7 @@ import { formatDiskSize } from "../../common/sizes.ts";
 import type { Chosen } from "./chosen.ts";
 import { refOf } from "./blank.ts";
 import { wantedContent } from "./decide-files.ts";
-import { createStep, memberFault } from "./decide-new.ts";
+import { createStep, memberCountRefusal } from "./decide-new.ts";
 import type { MadeSet } from "./generation.ts";
 import { addedPartition, freeBytes, identityOf, isRest, sizeFor, sizesText } from "./layout.ts";
 import { addingPrefix, arrayUuid, isPartitionOf, partitionGuid, partitionPrefix } from "./marks.ts";
@@ -84,11 +84,11 @@ function decideUnit(unit: Unit, made: MadeSet, { chosen, scene }: { chosen: Chos
     return refuse(subject, `not created: ${text}`);
   }
   const members = unit.disks.flatMap((name) => chosen.get(name)?.disks ?? []).length;
-  const fault = memberFault(unit, members);
-  if (fault !== undefined) return refuse(subject, `not created: ${fault}`);
+  const refusal = memberCountRefusal(unit, members);
+  if (refusal !== undefined) return refuse(subject, `not created: ${refusal}`);
   const steps = buildSteps(unit, disks, made, { chosen, scene });
-  return "fault" in steps
-    ? refuse(subject, `not created: ${steps.fault}`)
+  return "refusal" in steps
+    ? refuse(subject, `not created: ${steps.refusal}`)
     : { ...emptyPlan(), steps: [...steps] };
 }
 
@@ -98,15 +98,15 @@ function buildSteps(
   disks: readonly ObservedDisk[],
   made: MadeSet,
   { chosen, scene }: { chosen: Chosen; scene: Scene },
-): readonly Step[] | { fault: string } {
+): readonly Step[] | { refusal: string } {
   const { config, observed } = scene;
   const { generation } = made;
   const begun = partitionsOf(disks, addingPrefix(config.mark, generation, unit.name));
   const rest = disks.filter((disk) => !begun.some((place) => place.disk === disk));
   if (rest.length > 0) {
     const bytes = begun[0]?.partition.bytes ?? sizeFor(unit, disks) ?? 0;
-    const [fault] = rest.flatMap((disk) => spaceFault(unit, bytes, disk, made, { chosen, scene }) ?? []);
-    if (fault !== undefined) return { fault };
+    const [refusal] = rest.flatMap((disk) => spaceRefusal(unit, bytes, disk, made, { chosen, scene }) ?? []);
+    if (refusal !== undefined) return { refusal };
     return rest.map((disk) => ({
       kind: "extend",
       disk: refOf(disk),
@@ -137,7 +137,7 @@ function buildSteps(
  * Returns why a partition of `bytes` cannot be added to a disk. A partition is never removed again, so none is added unless all that
  * the disk still lacks fit together.
  */
-function spaceFault(
+function spaceRefusal(
   unit: Unit,
   bytes: number,
   disk: ObservedDisk,

@@ -83,7 +83,7 @@ function addSteps(state: UnitState, disk: ObservedDisk, isNew: boolean): Step[] 
 }
 
 /** An array takes the largest sector size of its members. XFS, and ext4 with small blocks, no longer mount if that size grows. */
-function sectorFault({ sectorBytes = 512 }: ObservedDisk, units: readonly UnitState[]): string | undefined {
+function sectorRefusal({ sectorBytes = 512 }: ObservedDisk, units: readonly UnitState[]): string | undefined {
   for (const { unit, running, active } of units) {
     const largest = Math.max(512, ...active.map(({ disk }) => disk.sectorBytes ?? 512));
     if (running !== undefined && sectorBytes > Math.max(largest, running.signature?.blockBytes ?? 0))
@@ -129,13 +129,13 @@ function decideReplacement(
       (disk) => disk.content !== "unreadable" || units.every((unit) => entryOf(unit, disk) === undefined),
     );
   const free = others.filter((disk) => unfit(disk) === undefined);
-  const faultOf = (disk: ObservedDisk): string | undefined =>
+  const refusalOf = (disk: ObservedDisk): string | undefined =>
     tableFor(disk, made, chosen, scene) === undefined
       ? "it is too small to replace the missing disk"
-      : sectorFault(disk, units);
-  const fitting = new Set(free.filter((disk) => faultOf(disk) === undefined));
+      : sectorRefusal(disk, units);
+  const fitting = new Set(free.filter((disk) => refusalOf(disk) === undefined));
   const unsuitable = free.flatMap((disk) => {
-    const reason = faultOf(disk);
+    const reason = refusalOf(disk);
     return reason === undefined ? [] : [{ subject: `disk ${diskText(disk)}`, reason }];
   });
   const taken = lacking

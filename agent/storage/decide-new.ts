@@ -16,15 +16,15 @@ const leastDisks = { 0: 2, 1: 2, 5: 3, 6: 4, 10: 2 } as const;
 
 /** Plans the first setup of a group of disks. All of them must be present and blank before any is marked as this node's. */
 export function decideNew(set: DiskSet, chosen: Chosen, scene: Scene): Plan {
-  const { refusals, missing } = faultsOf(set, chosen);
+  const { refusals, missing } = refusalsOf(set, chosen);
   refusals.push(...undersizedDisks(set, chosen, scene));
   const disks = [...new Set(set.disks.flatMap((name) => chosen.get(name)?.disks ?? []))];
   const units = set.units.map((unit) => ({ unit, disks: disksOf(unit, chosen) }));
   const sizes = unitSizes(units);
-  if ("fault" in sizes && disks.length > 0 && missing.length === 0) {
-    refusals.push({ subject: set.units.map(unitSubject).join(", "), reason: sizes.fault });
+  if ("refusal" in sizes && disks.length > 0 && missing.length === 0) {
+    refusals.push({ subject: set.units.map(unitSubject).join(", "), reason: sizes.refusal });
   }
-  if ("fault" in sizes || refusals.length > 0 || missing.length > 0) {
+  if ("refusal" in sizes || refusals.length > 0 || missing.length > 0) {
     const left = set.units.map((unit) => ({
       subject: unitSubject(unit),
       reason: `not created: ${[...missing, ...refusals.map(({ subject, reason }) => `${subject}: ${reason}`)].join("; ")}`,
@@ -60,7 +60,7 @@ function disksOf(unit: Unit, chosen: Chosen): ObservedDisk[] {
   return [...unit.disks, ...unit.spares].flatMap((name) => chosen.get(name)?.disks ?? []);
 }
 
-function faultsOf(set: DiskSet, chosen: Chosen): { refusals: StorageRefusal[]; missing: string[] } {
+function refusalsOf(set: DiskSet, chosen: Chosen): { refusals: StorageRefusal[]; missing: string[] } {
   const refusals: StorageRefusal[] = [];
   const missing: string[] = [];
   for (const name of set.disks) {
@@ -84,7 +84,7 @@ function faultsOf(set: DiskSet, chosen: Chosen): { refusals: StorageRefusal[]; m
   }
   for (const unit of set.units) {
     const members = unit.disks.reduce((sum, each) => sum + (chosen.get(each)?.disks.length ?? 0), 0);
-    const reason = memberFault(unit, members);
+    const reason = memberCountRefusal(unit, members);
     // Missing disks are already reported, but a file system with too many disks is not.
     if (reason !== undefined && (missing.length === 0 || (unit.array === undefined && members > 1)))
       refusals.push({ subject: unitSubject(unit), reason });
@@ -112,7 +112,7 @@ function undersizedDisks({ units }: DiskSet, chosen: Chosen, { config }: Scene):
 }
 
 /** Returns why an array or file system cannot be created on this number of disks. */
-export function memberFault({ array }: Unit, members: number): string | undefined {
+export function memberCountRefusal({ array }: Unit, members: number): string | undefined {
   const least = array === undefined ? 1 : leastDisks[array.level];
   if (members < least) return `needs at least ${least} disks, found ${members}`;
   return array === undefined && members > 1

@@ -28,7 +28,8 @@ export function decide(given: Scene): Plan {
   const chosen = chosenDisks(scene.config, scene.observed.disks);
   const sets = diskSets(scene.config).map((set) => {
     const found = makingsOf(set, chosen, scene);
-    if ("fault" in found) return joinPlans(set.units.map((unit) => refuse(unitSubject(unit), found.fault)));
+    if ("refusal" in found)
+      return joinPlans(set.units.map((unit) => refuse(unitSubject(unit), found.refusal)));
     return found.length === 0
       ? decideNew(set, chosen, { ...scene, generation: newGeneration(set, scene) })
       : joinPlans(found.map((made) => decideMade(made, chosen, scene)));

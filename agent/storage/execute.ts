@@ -140,11 +140,11 @@ async function claim(step: Extract<Step, { kind: "claim" }>, { mark, disks }: To
         const found = readClaim(descriptor, mark);
         const content = contentBeside(descriptor, disk.bytes, found);
         const now = seen === undefined ? undefined : { ...seen, claim: found, content };
-        const fault =
+        const refusal =
           now === undefined
             ? "it is no longer present"
             : notBlank({ ...now, claim: claimInForce(now, mark) });
-        if (fault !== undefined) throw new Error(`${disk.name}: ${fault}`);
+        if (refusal !== undefined) throw new Error(`${disk.name}: ${refusal}`);
         held(others, [...opened, { descriptor, bytes: disk.bytes }]);
       });
     }

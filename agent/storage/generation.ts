@@ -43,7 +43,7 @@ export function makingsOf(
   set: DiskSet,
   chosen: Chosen,
   { config, observed }: Scene,
-): readonly MadeSet[] | { fault: string } {
+): readonly MadeSet[] | { refusal: string } {
   const isChosen = (names: readonly string[], disk: ObservedDisk): boolean =>
     names.some((name) => chosen.get(name)?.disks.includes(disk));
   const described = [...Object.keys(config.arrays), ...Object.keys(config.filesystems)];
@@ -69,7 +69,7 @@ export function makingsOf(
   if (meant.some((made) => rivalsOf(made, meant).length > 0)) {
     const names = meant.map(({ disks }) => disks.map(({ name }) => name).join(", ")).join("; ");
     return {
-      fault: `it exists on several sets of disks that were set up at different times (${names}); decide which set to keep, then remove or wipe the others`,
+      refusal: `it exists on several sets of disks that were set up at different times (${names}); decide which set to keep, then remove or wipe the others`,
     };
   }
   const makingOf = (unit: Unit): MadeSet | undefined =>

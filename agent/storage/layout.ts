@@ -51,13 +51,13 @@ export function isRest({ size }: Unit): number {
 export type UnitOnDisks = { unit: Unit; disks: readonly ObservedDisk[] };
 
 /** Returns the partition size in bytes for each array or file system, or an error if a size is invalid or the disks are too small. */
-export function unitSizes(units: readonly UnitOnDisks[]): Map<string, number> | { fault: string } {
+export function unitSizes(units: readonly UnitOnDisks[]): Map<string, number> | { refusal: string } {
   const sizes = new Map<string, number>();
   const takers = (disk: ObservedDisk): UnitOnDisks[] => units.filter(({ disks }) => disks.includes(disk));
   for (const { unit, disks } of units) {
     if (takesRest(unit.size)) continue;
     const bytes = partitionBytes(unit.size, Math.min(...disks.map(usableBytes)));
-    if (bytes === undefined) return { fault: `invalid size "${unit.size}" for ${unit.name}` };
+    if (bytes === undefined) return { refusal: `invalid size "${unit.size}" for ${unit.name}` };
     sizes.set(unit.name, bytes);
   }
   for (const { unit, disks } of units.filter((each) => !sizes.has(each.unit.name))) {
@@ -69,7 +69,7 @@ export function unitSizes(units: readonly UnitOnDisks[]): Map<string, number> | 
     const bytes = Math.min(...left);
     if (Number.isNaN(bytes))
       return {
-        fault: `${unit.name} and another array or file system both claim the remaining space of the same disk; at most one can, the others need a fixed size`,
+        refusal: `${unit.name} and another array or file system both claim the remaining space of the same disk; at most one can, the others need a fixed size`,
       };
     sizes.set(unit.name, bytes);
   }
@@ -78,7 +78,7 @@ export function unitSizes(units: readonly UnitOnDisks[]): Map<string, number> | 
     const small = wanted.some((bytes) => bytes < leastPartition);
     if (small || wanted.reduce((sum, bytes) => sum + bytes, 0) > usableBytes(disk))
       return {
-        fault: `not enough space on ${disk.name} for ${sizesText(takers(disk).map(({ unit }) => unit))}: it has ${formatDiskSize(Math.max(0, usableBytes(disk)))} for partitions, and each needs at least 16MiB`,
+        refusal: `not enough space on ${disk.name} for ${sizesText(takers(disk).map(({ unit }) => unit))}: it has ${formatDiskSize(Math.max(0, usableBytes(disk)))} for partitions, and each needs at least 16MiB`,
       };
   }
   return sizes;

@@ -183,7 +183,7 @@ function madeSets(scene: Scene): Omit<MadeSet, "count">[] {
   const chosen = chosenDisks(config, observed.disks);
   return diskSets(config).flatMap((set): readonly Omit<MadeSet, "count">[] => {
     const makings = makingsOf(set, chosen, scene);
-    return "fault" in makings || makings.length === 0
+    return "refusal" in makings || makings.length === 0
       ? [{ units: set.units, disks: observed.disks, generation: newGeneration(set, scene) }]
       : makings;
   });

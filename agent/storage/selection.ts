@@ -16,7 +16,7 @@ export type Selection = {
 export function selectDisks(wanted: DiskSelector, disks: readonly ObservedDisk[]): Selection {
   const named = disks.filter((disk) => isNamed(wanted, disk));
   const near = named.flatMap((disk) => {
-    const reason = sizeFault(wanted.size, disk) ?? usbFault(wanted, disk, named);
+    const reason = sizeRefusal(wanted.size, disk) ?? usbRefusal(wanted, disk, named);
     return reason === undefined ? [] : [{ disk, reason }];
   });
   const misfits = new Set(near.map(({ disk }) => disk));
@@ -33,7 +33,7 @@ export function expectedCount({ count, serial, path }: DiskSelector): number | u
 }
 
 /** A general selector that matches built-in disks does not also take a USB stick or the virtual drive of a BMC. */
-function usbFault(
+function usbRefusal(
   { path, serial, model, size }: DiskSelector,
   disk: ObservedDisk,
   named: readonly ObservedDisk[],
@@ -55,7 +55,7 @@ function isNamed(wanted: DiskSelector, disk: ObservedDisk): boolean {
   );
 }
 
-function sizeFault(size: string | undefined, disk: ObservedDisk): string | undefined {
+function sizeRefusal(size: string | undefined, disk: ObservedDisk): string | undefined {
   if (size === undefined) return undefined;
   const range = parseSizeRange(size);
   if (range === undefined) return `invalid size "${size}" in the disk selector`;

@@ -43,20 +43,20 @@ export class Installation {
   /** `createAccounts` is called after a change to sysusers.d. Accounts come first, because they can own the other files. */
   async run(createAccounts: () => Promise<void>): Promise<void> {
     const changes = this.#changes();
-    const isInTheWay = obstaclesAmong(changes);
+    const isInTheWay = inTheWayAmong(changes);
     const {
       accounts = [],
-      obstacles = [],
+      inTheWay = [],
       sysusers = [],
       other = [],
     } = Object.groupBy(changes, (change) => {
       if (accountPaths.has(change.path)) return "accounts";
-      if (isInTheWay(change)) return "obstacles";
+      if (isInTheWay(change)) return "inTheWay";
       return /\/sysusers\.d\/[^/]+\.conf$/.test(change.path) ? "sysusers" : "other";
     });
     if (accounts.length > 0) await this.#installAccounts(accounts);
-    await this.#install(obstacles);
-    this.#remaining = new Set(obstacles.map(({ path }) => path).filter((path) => this.#files.has(path)));
+    await this.#install(inTheWay);
+    this.#remaining = new Set(inTheWay.map(({ path }) => path).filter((path) => this.#files.has(path)));
     await this.#install(sysusers);
     if (sysusers.length > 0) await createAccounts();
     await this.#install(other);
@@ -197,7 +197,7 @@ export class Installation {
  * Returns a test for the removals that must precede the other changes: a file or link where a directory is needed, and the files of a
  * directory that a file or link replaces. A new file would otherwise be written through the old link.
  */
-function obstaclesAmong(changes: readonly FileChange[]): (change: FileChange) => boolean {
+function inTheWayAmong(changes: readonly FileChange[]): (change: FileChange) => boolean {
   const written = new Set(changes.flatMap(({ path, after }) => (after === undefined ? [] : path)));
   const directories = new Set([...written].flatMap(parentsOf));
   return ({ path, after }) =>

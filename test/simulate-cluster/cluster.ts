@@ -1,5 +1,5 @@
 import type { MemberState } from "../../common/contract.ts";
-import { Gossip, type Outgoing, type OwnLoad, type Refusal } from "../../agent/gossip/gossip.ts";
+import { Gossip, type Outgoing, type OwnLoad, type DatagramRefusal } from "../../agent/gossip/gossip.ts";
 import { type Peer, type Roster, rosterOf } from "../../agent/gossip/membership.ts";
 import type { LoadTable } from "../../agent/gossip/table.ts";
 import { randomFrom } from "../../server/testbed/simulate/random.ts";
@@ -85,7 +85,7 @@ const datagramHeaderBytes = 28;
  */
 export class SimulatedCluster {
   readonly ids: readonly number[];
-  readonly refusals = new Map<Refusal, number>();
+  readonly refusals = new Map<DatagramRefusal, number>();
   readonly #options: Required<Omit<ClusterOptions, "head">>;
   readonly #chance: () => number;
   readonly #events = new EventQueue();

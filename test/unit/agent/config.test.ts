@@ -9,7 +9,7 @@ describe("agent configuration", () => {
     assert.deepEqual(parseConfig(JSON.stringify({ ...good, later: 1 }), "agent.json"), good);
   });
 
-  it("names every fault", () => {
+  it("names every error", () => {
     const bad = JSON.stringify({ url: "https://x", node: 7, ports: [7] });
     assert.throws(() => parseConfig(bad, "agent.json"), {
       message:

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RefusalLog } from "../../../../agent/gossip/refusal-log.ts";
+import { DatagramRefusalLog } from "../../../../agent/gossip/refusal-log.ts";
 import { countListed, LoadSampler, type OwnJobs, parsePressure } from "../../../../agent/gossip/sample.ts";
 import { measureSpeed } from "../../../../agent/gossip/speed.ts";
 
@@ -131,7 +131,7 @@ test("the fastest benchmark run determines the speed", async () => {
 });
 
 test("a rejection is logged once a minute per sender and reason, with the number of suppressed ones", () => {
-  const log = new RefusalLog();
+  const log = new DatagramRefusalLog();
   assert.match(
     log.note("forged", "10.0.0.66", 0) ?? "",
     /rejected a message from 10\.0\.0\.66: authentication failed/,

@@ -30,7 +30,7 @@ test("of all nodes together no more is kept than one text can have, and each say
     onClose: () => undefined,
   };
   const request = parseRunRequest({ kind: "run", all: true });
-  assert.ok(!("faults" in request));
+  assert.ok(!("errors" in request));
   const bytes = processBytes({});
   await runEverywhere(
     home,

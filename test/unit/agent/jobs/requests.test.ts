@@ -34,17 +34,17 @@ describe("a request of mexec", () => {
       target: "a.o",
       best: true,
     });
-    assert.ok(!("faults" in parsed));
+    assert.ok(!("errors" in parsed));
     assert.deepEqual(
       [parsed.nodes, parsed.memoryMiB, parsed.cores, parsed.exclude, parsed.target, parsed.best],
       ["n[1-2]", 512, 4, ["n1", "n2"], "a.o", true],
     );
   });
 
-  it("is refused with every fault", () => {
-    const faults = { nodes: 1, memoryMiB: -1, cores: "two", best: "yes" };
-    assert.deepEqual(parseRunRequest(faults), {
-      faults: [
+  it("is refused with every error", () => {
+    const errors = { nodes: 1, memoryMiB: -1, cores: "two", best: "yes" };
+    assert.deepEqual(parseRunRequest(errors), {
+      errors: [
         "nodes: expected a non-empty string",
         "memoryMiB: expected an integer from 1 to 4294967295",
         "cores: expected an integer from 1 to 4095",

@@ -17,7 +17,7 @@ const live = [
 /** Every machine has 8 cores. */
 function capacity(options: Record<string, unknown>, directory = "/shared"): number | string {
   const request = parseRunRequest({ ...options, task: true });
-  assert.ok(!("faults" in request));
+  assert.ok(!("errors" in request));
   const result = capacitiesOf(
     { request, uid: 1000, directory },
     {

@@ -16,8 +16,8 @@ async function stepsAfter(next: NextBoot | number, ...failing: string[]): Promis
   const result = await restart({
     head: {
       post: async (_path, _secret, body) => {
-        const { obstacle } = body as NextBootRequest;
-        if (obstacle !== undefined) steps.push(`report: ${obstacle}`);
+        const { obstacle: refusal } = body as NextBootRequest;
+        if (refusal !== undefined) steps.push(`report: ${refusal}`);
         return {
           status: typeof next === "number" ? next : 200,
           newConnection: false,
@@ -27,7 +27,7 @@ async function stepsAfter(next: NextBoot | number, ...failing: string[]): Promis
     },
     credential: () => "secret",
     kexec: {
-      obstacle: () => undefined,
+      refusal: () => undefined,
       load: ({ kernel }) => step(kernel),
       unload: () => step("unload"),
       start: () => step("kexec"),

@@ -289,8 +289,8 @@ export class World {
       }
       case "claim": {
         for (const ref of step.disks) {
-          const fault = notBlank(this.#observedDisk(this.#disk(ref)));
-          if (fault !== undefined) this.violations.push(`claim of ${ref.name}: ${fault}`);
+          const refusal = notBlank(this.#observedDisk(this.#disk(ref)));
+          if (refusal !== undefined) this.violations.push(`claim of ${ref.name}: ${refusal}`);
         }
         for (const ref of step.disks) {
           const disk = this.#disk(ref);
