@@ -15,7 +15,7 @@ import type {
 import { AppError, errnoOf, type ErrorCode, exitStatusOf } from "../base/lib/errors.ts";
 import { limits } from "../base/lib/limits.ts";
 import type { ProblemDetails } from "../state/model/responses/problems.ts";
-import { socketProblem } from "./output/problem.ts";
+import { socketError } from "./output/problem.ts";
 import type { RemoteHead } from "./remote-head.ts";
 
 type HttpRequest = { method: Method; path: string; body?: object };
@@ -128,7 +128,7 @@ export class HeadClient {
           : target.request(options, resolve);
       request.on("error", (error) => {
         if (signal.aborted) reject(error);
-        else if (typeof target === "string") reject(socketProblem(error, target) ?? connectionLost(error));
+        else if (typeof target === "string") reject(socketError(error, target) ?? connectionLost(error));
         else reject(target.problem(error));
       });
       request.end(json);
@@ -145,7 +145,7 @@ export function headListens(socket: string): Promise<boolean> {
       resolve(true);
     });
     connection.on("error", (error) => {
-      const problem = socketProblem(error, socket);
+      const problem = socketError(error, socket);
       if (problem === undefined) resolve(false);
       else reject(problem);
     });

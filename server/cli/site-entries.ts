@@ -2,7 +2,7 @@ import { readFileSync, realpathSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import { messageOf, orUndefined, type ValidationError } from "../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../base/lib/limits.ts";
-import { definitionFaults } from "../nodes/image/definition-faults.ts";
+import { definitionErrors } from "../nodes/image/definition-errors.ts";
 import { contentFault, contentUnavailable } from "../state/inventory/file/source-content.ts";
 import {
   bytesOf,
@@ -13,7 +13,7 @@ import {
   storedNames,
 } from "../state/model/site-files.ts";
 import { type Listed, listEntries, withContent } from "../state/site-files/listing.ts";
-import { pathFaults } from "../state/site-files/tree.ts";
+import { pathErrors } from "../state/site-files/tree.ts";
 import { PrivateFiles } from "./private-files.ts";
 import { withSlurmPrivacy } from "./slurm-privacy.ts";
 
@@ -58,7 +58,7 @@ export function readSiteEntries(directory: string, names: readonly string[] = st
       onError(path, error);
     }
   }
-  const misplaced = pathFaults(siteFilesOf(found.entries));
+  const misplaced = pathErrors(siteFilesOf(found.entries));
   found.faults.push(...misplaced);
   return {
     ...found,
@@ -89,7 +89,7 @@ function storable(directory: string, listed: readonly Listed[], { faults, warnin
     else if (definition === undefined) warnings.push(`${item} is not stored: ${obstacle}`);
     else {
       const name = basename(item);
-      faults.push(...definitionFaults(join(directory, "images.d"), name));
+      faults.push(...definitionErrors(join(directory, "images.d"), name));
       warnings.push(
         `${item} is not stored: ${obstacle}; build it with provision build-image ${name} --definition ${join(directory, item)}`,
       );

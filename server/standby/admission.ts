@@ -8,7 +8,7 @@ import { toLabel } from "../state/model/host-name.ts";
 import { provisionVersion } from "../paths.ts";
 import { isMemberKey } from "../nodes/trust/authority.ts";
 import { type Credentials, issueCredentials, memberIdOf, readIssuer } from "./certificates.ts";
-import { clockMessage, maxClockOffsetMs } from "./findings.ts";
+import { clockMessage, maxClockOffsetMs } from "./describe-pair.ts";
 import { findInvitation, vacancies } from "./invitation.ts";
 import { addressSchema, type Membership, type Roster, type RosterMember } from "./membership.ts";
 import { usedBytes } from "./preflight.ts";

@@ -4,7 +4,7 @@ import { unlessAborted } from "../base/os/timers.ts";
 import type { Checksums } from "../state/store/checksums.ts";
 import { readResult } from "./channel.ts";
 import type { Configurations } from "./configurations.ts";
-import { describePair, stalledFinding } from "./findings.ts";
+import { describePair, stalledMemberProblem } from "./describe-pair.ts";
 import type { MemberMachine } from "./machine.ts";
 import type { HeadMember } from "./member.ts";
 import { otherHead, type RosterMember } from "./membership.ts";
@@ -127,7 +127,7 @@ export class Assessment {
   /** A handover does not need this check, because the two heads are a majority. */
   async #checkDisks(): Promise<PairProblem[]> {
     const found = this.#deps.machine.findStalled().then(
-      (names) => names.map(stalledFinding),
+      (names) => names.map(stalledMemberProblem),
       (error: unknown) => [blockingProblem(error, "cannot check the members' disks: ")],
     );
     const late = {

@@ -6,7 +6,7 @@ import { holderOf } from "../base/net/address-holder.ts";
 import { checkIdentity, identityError, type Site } from "./admission.ts";
 import { generateMemberKey, memberIdOf, publicKeyOf } from "./certificates.ts";
 import { etcdVersion } from "./etcd-program.ts";
-import { etcdSpaceBytes } from "./findings.ts";
+import { etcdSpaceBytes } from "./describe-pair.ts";
 import { createInvitations } from "./invitation.ts";
 import { checkPorts, checkSpace, machineName } from "./preflight.ts";
 import { found, foundingRoster } from "./transitions.ts";

@@ -18,7 +18,7 @@ import type { JoinRequest, JoinResponse } from "./admission.ts";
 import { generateMemberKey, publicKeyOf, writeCredentials } from "./certificates.ts";
 import { jsonRequest, peerIdOf, readResult, send } from "./channel.ts";
 import { etcdVersion } from "./etcd-program.ts";
-import { etcdSpaceBytes } from "./findings.ts";
+import { etcdSpaceBytes } from "./describe-pair.ts";
 import type { Invitation } from "./invitation.ts";
 import { memberFiles, memberPorts, type Membership, writeMembership } from "./membership.ts";
 import { checkPorts, checkSpace, machineName, usedBytes } from "./preflight.ts";

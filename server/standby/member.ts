@@ -89,7 +89,7 @@ export class HeadMember implements Member, Lifecycle {
   /** The error of the last exchange of reports, if that has failed. */
   #etcdError: unknown;
   #loggedEtcdProblem: string | undefined;
-  /** When this head last had no obstacle. */
+  /** When this head was last able to lead. */
   #unhinderedAtMs = performance.now();
   #running: Promise<void> | undefined;
   #loops: Loop[] = [];

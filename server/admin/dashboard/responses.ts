@@ -3,7 +3,7 @@ import type { AppError } from "../../base/lib/errors.ts";
 import { assetUrls } from "./assets.ts";
 import { pages } from "./pages/page-table.ts";
 import type { PageView } from "./pages/page.ts";
-import { problemView } from "./problem-view.ts";
+import { errorView } from "./error-view.ts";
 import type { Session } from "../use-cases/sessions.ts";
 import { render } from "./templates.ts";
 
@@ -45,7 +45,7 @@ export function sendError(
   session: Session | undefined,
 ): void {
   const isPart = request.get("hx-request") !== undefined;
-  const data = { title: errorTitles.get(error.code) ?? "The request failed", problem: problemView(error) };
+  const data = { title: errorTitles.get(error.code) ?? "The request failed", problem: errorView(error) };
   if (isPart && (error.code === "unauthenticated" || request.method === "GET")) {
     // As a whole page, the same error has room to be shown.
     response.set("hx-refresh", "true").end();

@@ -13,7 +13,7 @@ import {
   readUfw,
   type Traffic,
 } from "./firewalls.ts";
-import { hasDefaultRoute } from "./server-obstacles.ts";
+import { hasDefaultRoute } from "./server-problems.ts";
 
 type Needed = OpenPort & { use: string };
 

@@ -3,7 +3,7 @@ import { loaderFilesOf, loaderPackages, rebuildCommand } from "../../netboot/boo
 import { currentImages, loaderDirectories } from "../../netboot/boot/loader-directories.ts";
 import type { ServersFound } from "../../netboot/nfs/choice.ts";
 import { loaderImage, nodeImagePackage, placesOfLoader, shim } from "../../state/model/arch.ts";
-import { addressCommand, type MachineNetwork, machineFaults } from "../../state/config/machine.ts";
+import { addressCommand, type MachineNetwork, machineErrors } from "../../state/config/machine.ts";
 import { type AppError, type ErrorDetail, formatError, messageOf } from "../../base/lib/errors.ts";
 import type { ComponentStatus, StatusResponse, StoredProblem } from "../../state/model/responses/head.ts";
 import type { HeadFault } from "../../state/model/explanation.ts";
@@ -84,7 +84,7 @@ function configurationCheck({ file, warnings = [] }: Config): Check {
 
 function interfaceCheck(config: Config, { network }: HeadFacts): Check {
   const { interface: device, address } = config;
-  const faults = machineFaults(config, network);
+  const faults = machineErrors(config, network);
   const [fault] = faults;
   if (fault !== undefined) return fail("interface", fault.message, addressCommand(config, faults));
   const flags = network.flags[device] ?? [];
@@ -280,13 +280,13 @@ function hasProcess({ running, starting }: StatusResponse): boolean {
 }
 
 /** Maximum number of errors listed; a long list usually has a single cause. */
-const mostFaults = 20;
+const maxErrors = 20;
 
 function settingsCheck(config: Config, faults: readonly ErrorDetail[]): Check {
   const name = "settings";
   if (faults.length === 0) return ok(name, "node and group settings are consistent with the configuration");
-  const lines = faults.slice(0, mostFaults).map(({ place, message }) => `${place}: ${message}`);
-  const more = faults.length > mostFaults ? [`and ${faults.length - mostFaults} more`] : [];
+  const lines = faults.slice(0, maxErrors).map(({ place, message }) => `${place}: ${message}`);
+  const more = faults.length > maxErrors ? [`and ${faults.length - maxErrors} more`] : [];
   const detail = ["node and group settings conflict with the configuration:", ...lines, ...more].join("\n");
   return fail(name, detail, `correct these values with set-node or set-group, or edit ${config.file}`);
 }

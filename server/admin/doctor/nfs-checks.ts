@@ -1,7 +1,7 @@
 import { installHint } from "../../base/os/system-packages.ts";
 import type { ServersFound } from "../../netboot/nfs/choice.ts";
 import type { Config } from "../../state/config/config.ts";
-import { exportObstacle } from "../../state/config/export-directory.ts";
+import { exportProblem } from "../../state/config/export-directory.ts";
 import { maxNfsLeaseSeconds } from "../../state/config/exports.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import { type Check, fail, ok, warn } from "../../state/model/check.ts";
@@ -70,7 +70,7 @@ export function exportChecks({ exports }: Config): Check[] {
   return exports.map((each) => {
     const name = `export ${each.path}`;
     if (each.source !== undefined) return ok(name, `nodes mount it from ${each.source}`);
-    const obstacle = exportObstacle(each);
+    const obstacle = exportProblem(each);
     if (obstacle !== undefined)
       return fail(name, obstacle.message, `${obstacle.hint}, then restart the head`);
     const access = each.access === "rw" ? "read-write" : "read-only";

@@ -10,7 +10,7 @@ const kinds: Readonly<Record<string, HeadKindDetails>> = headKinds;
 const checkedElsewhere: ReadonlySet<string> = new Set(["database", "failover"]);
 
 /** A template can fail with another message for each node. */
-const maxObstacles = 5;
+const maxBootProblems = 5;
 
 /** Reports each problem of the running head, and names the nodes that have any. */
 export function problemChecks(status: Pick<StatusResponse, "problems" | "parts">): Check[] {
@@ -38,12 +38,14 @@ export function problemChecks(status: Pick<StatusResponse, "problems" | "parts">
         ? warn("rack caches", detail, headKinds["rack-cache"].remedy)
         : fail(`head: ${name}`, `${state}: ${detail}`, "provision status"),
     );
-  const { obstacles = [], others = [] } = Object.groupBy(ofNodes, ({ kind }) =>
-    kind === "next-boot" ? "obstacles" : "others",
+  const { ofNextBoots = [], others = [] } = Object.groupBy(ofNodes, ({ kind }) =>
+    kind === "next-boot" ? "ofNextBoots" : "others",
   );
-  for (const { nodes, text, remedy } of obstacles.slice(0, maxObstacles))
+  for (const { nodes, text, remedy } of ofNextBoots.slice(0, maxBootProblems))
     checks.push(warn("nodes", `${namesText(nodes)}: ${text}`, remedy));
-  const nodes = [...new Set([...others, ...obstacles.slice(maxObstacles)].flatMap((each) => each.nodes))];
+  const nodes = [
+    ...new Set([...others, ...ofNextBoots.slice(maxBootProblems)].flatMap((each) => each.nodes)),
+  ];
   if (nodes.length > 0)
     checks.push(warn("nodes", `there are problems on ${namesText(nodes)}`, `provision why ${nodes[0]}`));
   return checks;

@@ -7,7 +7,7 @@ import { createImageCatalog } from "../../nodes/image/versions.ts";
 import { findChronyd, noChronyd, originOf } from "../../nodes/time/chronyd.ts";
 import { findServerProgram } from "../../state/host/server-programs.ts";
 import { type Check, fail, ok, warn } from "../../state/model/check.ts";
-import { type ServerName, serverNames, startObstacle } from "./server-obstacles.ts";
+import { type ServerName, serverNames, startProblem } from "./server-problems.ts";
 
 /** Checks DNS, NAT, NTP and node logs. `components` is the status of the running head, and empty if none is running. */
 export function serverChecks(
@@ -27,7 +27,7 @@ export function serverChecks(
     if (!isOn) return ok(name, `off (networkServices.${name})`);
     // The check of the running head reports the reason.
     if (component !== undefined && component.state !== "running") return undefined;
-    const obstacle = component === undefined ? await startObstacle(name, config, searchPath) : undefined;
+    const obstacle = component === undefined ? await startProblem(name, config, searchPath) : undefined;
     if (obstacle !== undefined)
       return fail(name, obstacle.message, `${obstacle.hint}; or set networkServices.${name} to false`);
     if (name === "ntp" && component === undefined) return chronydCheck(config, searchPath);

@@ -2,7 +2,7 @@ import { bondModes } from "../../state/model/settings/link-schema.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import { readIpv4, readPrefixLength } from "../../base/lib/read-address.ts";
 import { type EffectiveSettings, readSettings, type Settings } from "../../state/model/settings/settings.ts";
-import { linkNameFault } from "../../state/model/settings/words.ts";
+import { linkNameError } from "../../state/model/settings/words.ts";
 import { checkAddresses, contains } from "../../state/inventory/validate/addresses.ts";
 import { checkLinks } from "../../state/inventory/validate/links.ts";
 import type { Place } from "./report.ts";
@@ -78,7 +78,7 @@ export function describeLinks(links: readonly Link[], boot: Link, macs: Readonly
     return giveUp("");
   const notes: Described["notes"] = [];
   const nameOf = (link: Link): string =>
-    linkNameFault(link.name) === undefined ? link.name : `net${usable.indexOf(link)}`;
+    linkNameError(link.name) === undefined ? link.name : `net${usable.indexOf(link)}`;
   const sections: Record<string, Record<string, object>> = {};
   const unaddressed: Described["dropped"] = [];
   for (const link of usable) {

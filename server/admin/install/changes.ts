@@ -61,7 +61,7 @@ export function installedFeatures({ manifest }: Session): string[] {
   return [...new Set(manifest.entries.map((entry) => entry.feature))];
 }
 
-/** Finds the obstacles that would stop a run halfway. */
+/** Finds the refusals that would stop a run halfway. */
 function checkChange({ root, manifest }: Session, feature: string, change: Change): void {
   if (change.type === "group") return;
   const { path } = change;

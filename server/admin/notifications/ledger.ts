@@ -116,7 +116,7 @@ export class ProblemLedger {
       holdMs: Math.min(memoryMs, Math.max(before?.holdMs ?? holdMs, holdFactor * absentMs)),
     };
     this.#entries.set(sighting.key, entry);
-    // After a lasting improvement, the next loss is a new fault and must be sent.
+    // After a lasting improvement, the next loss is a new problem and must be sent.
     if (elapsedMs - entry.worstMs >= memoryMs) {
       entry.record = { ...entry.record, severity, sent: severity };
       this.#onChange(sighting.key);

@@ -23,8 +23,8 @@ import {
   siteFilesOf,
 } from "../../state/model/site-files.ts";
 import type { SourceFile } from "../../state/model/source-file.ts";
-import { nameFaults } from "../../workload/slurm/conf-faults.ts";
-import { siteFileFaults } from "../site-plan/faults.ts";
+import { nameErrors } from "../../workload/slurm/conf-errors.ts";
+import { siteFileErrors } from "../site-plan/file-errors.ts";
 import { affectedItems, neededItems, skipWarning } from "../site-plan/needed-items.ts";
 import { templateUses } from "../site-plan/shown-changes.ts";
 import { assumedConfig, emptyHead } from "./assumed-head.ts";
@@ -62,11 +62,11 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
     }
   };
   const files = siteFilesOf(checkout.entries);
-  const fileFaults = [
+  const ofFiles = [
     ...checkout.faults,
-    ...siteFileFaults(files, [...description.groups, ...description.nodes], checkout.definitions),
+    ...siteFileErrors(files, [...description.groups, ...description.nodes], checkout.definitions),
   ];
-  report(fileFaults);
+  report(ofFiles);
   const fileErrors = result.errors.length;
   // The cluster file reports each reference that could not be read a second time.
   const unread = new Set(checkout.faults.map(errorLocation));
@@ -97,16 +97,18 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
     const nodes = directory.nodes();
     const absent = absentTemplates(directory, files, config).filter(({ subject }) => !unread.has(subject));
     result.notChecked.push(...absent);
-    const faulty = fileFaults.map(({ source = "" }) => source.replace(/:\d+$/, ""));
-    directory.applySiteFiles(withEmptyTemplates(files, [...faulty, ...absent.map(({ subject }) => subject)]));
+    const invalidFiles = ofFiles.map(({ source = "" }) => source.replace(/:\d+$/, ""));
+    directory.applySiteFiles(
+      withEmptyTemplates(files, [...invalidFiles, ...absent.map(({ subject }) => subject)]),
+    );
     report(await nodeFiles.faults(nodes, directory), placed);
     const slurmConf = bytesOf(files.get("slurm.conf") ?? { path: "slurm.conf" }).toString();
-    const misnamed = nameFaults(
+    const misnamed = nameErrors(
       slurmConf,
       nodes.map(({ name }) => name),
       [],
     );
-    fileFaults.push(...misnamed);
+    ofFiles.push(...misnamed);
     report(misnamed);
     result.warnings.push(
       ...ineffectiveFiles(description),
@@ -120,7 +122,7 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
   // An invalid cluster file does not show which files are needed.
   const isHarmless = (fault: ValidationError): boolean =>
     isValid &&
-    fileFaults.includes(fault) &&
+    ofFiles.includes(fault) &&
     fault.source?.startsWith(`${checkout.file}:`) !== true &&
     affectedItems(fault, needed).length === 0;
   result.warnings.push(...result.errors.filter(isHarmless).map(skipWarning));

@@ -62,7 +62,7 @@ export async function pendingBuilds(
       if (!(error instanceof AppError)) throw error;
       // Other errors concern this machine, such as a Node binary that the build downloads first.
       if (error.code === "invalid" || error.code === "not-found")
-        return add(error.message, baseFault(applied, name, error));
+        return add(error.message, baseError(applied, name, error));
     }
     return add(
       built === undefined
@@ -84,7 +84,7 @@ function buildCommand(name: string, tag: string, architecture: ImageArchitecture
   return `provision build-image ${name}${tagFlag}${architecture === hostArchitecture ? "" : ` --architecture ${architecture}`}`;
 }
 
-function baseFault(files: SiteFiles, name: string, { message }: AppError): ValidationError {
+function baseError(files: SiteFiles, name: string, { message }: AppError): ValidationError {
   const path = `images.d/${name}/image.yaml`;
   const lines = bytesOf(files.get(path) ?? { path })
     .toString()

@@ -64,14 +64,14 @@ function neededBySlurm(directory: Directory, setup: SlurmSetup | undefined): rea
 }
 
 /** Returns the items or directories that an error is about. One that names no file of the site concerns all of Slurm's. */
-export function itemsOfFault({ source = "" }: ValidationError): readonly string[] {
+export function itemsOfError({ source = "" }: ValidationError): readonly string[] {
   const path = source.replace(/:\d+(?:[: ].*)?$/s, "");
   return storedNames.some((name) => isPartOf(name, path)) ? [itemOf(path)] : slurmNames;
 }
 
 /** Returns the needed items that an error affects. */
 export function affectedItems(fault: ValidationError, needed: readonly string[]): string[] {
-  return itemsOfFault(fault).flatMap((item) =>
+  return itemsOfError(fault).flatMap((item) =>
     needed.some((each) => isPartOf(each, item)) ? item : needed.filter((each) => isPartOf(item, each)),
   );
 }

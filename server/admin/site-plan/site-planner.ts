@@ -24,9 +24,9 @@ import { entriesInEffect, outranks, ownPlace, readOwnItem } from "../../state/si
 import { type Proposal, proposeFiles, type WantedFiles } from "../../state/site-files/proposal.ts";
 import type { SlurmCluster } from "../../workload/slurm/cluster.ts";
 import { checkSlurmSite } from "../../workload/slurm/site-check.ts";
-import { affectedItems, itemsOfFault, neededItems, slurmNames } from "./needed-items.ts";
+import { affectedItems, itemsOfError, neededItems, slurmNames } from "./needed-items.ts";
 import { type Build, pendingBuilds } from "./builds.ts";
-import { contentFaults, layoutFaults } from "./faults.ts";
+import { contentErrors, layoutErrors } from "./file-errors.ts";
 import { isSecretEntry, shownChange, templateUses, withoutPasswords } from "./shown-changes.ts";
 
 type Deps = {
@@ -82,7 +82,7 @@ export class SitePlanner {
     const { config, directory } = this.#deps;
     if (wanted !== undefined && "entries" in wanted) {
       const kept = wanted.merge ? directory.siteFiles().values() : [];
-      const faults = layoutFaults(new Map([...siteFilesOf(kept), ...siteFilesOf(wanted.entries)]));
+      const faults = layoutErrors(new Map([...siteFilesOf(kept), ...siteFilesOf(wanted.entries)]));
       if (faults.length > 0) throw siteError(faults);
     }
     return proposeFiles(directory.siteFiles(), wanted, (item) => readOwnItem(config, item), skipped);
@@ -108,7 +108,7 @@ export class SitePlanner {
         (item) => this.#isBuiltElsewhere(item) || (areUnread && this.#usesOwn(item)),
       ),
     );
-    const items = found.flatMap(itemsOfFault);
+    const items = found.flatMap(itemsOfError);
     // The files beside the configuration of another Slurm are not meant for the head either.
     const isForeign = items.includes("slurm.conf") && !needed.includes("slurm.conf");
     return {
@@ -149,7 +149,7 @@ export class SitePlanner {
     const faults =
       paths.length === 0
         ? []
-        : await inSlices(contentFaults(files, [...proposed.groups(), ...proposed.nodes()]));
+        : await inSlices(contentErrors(files, [...proposed.groups(), ...proposed.nodes()]));
     const isSound = (kind: string): boolean => faults.every(({ source = "" }) => kindOf(source) !== kind);
     const ofSlurm = paths.filter((path) => kindOf(path) === "slurm");
     // An unchanged slurm.conf may have been applied before an image could check it.

@@ -29,7 +29,7 @@ type OldNode = { node: ClusterNode; release: string; isUp: boolean };
 
 type Step = (deps: Deps, old: readonly OldNode[]) => UpgradeStep[];
 
-/** The reboots come last, so that one of them completes all steps. An image's old Node.js is a finding of `image/outdated.ts`. */
+/** The reboots come last, so that one of them completes all steps. An image's old Node.js is reported by `image/outdated.ts`. */
 const steps: readonly Step[] = [
   schedulesWithoutUpdate,
   oldFrontEnd,

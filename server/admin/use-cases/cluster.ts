@@ -38,7 +38,7 @@ import type { FileDiff, HistoryEntryResponse, PlanResponse } from "../../state/m
 import { privatePathsOf, secretPathsOf } from "../../state/model/settings/secret-files.ts";
 import type { Author, HistoryStore } from "../../state/store/history-store.ts";
 import { filesOfChange } from "../site-plan/history-files.ts";
-import { itemsOfFault, skipWarning } from "../site-plan/needed-items.ts";
+import { itemsOfError, skipWarning } from "../site-plan/needed-items.ts";
 import type { Proposal, WantedFiles } from "../../state/site-files/proposal.ts";
 import { siteError, type SitePlanner } from "../site-plan/site-planner.ts";
 import { editedEntries, entriesText } from "./edited-entries.ts";
@@ -214,7 +214,7 @@ export class ClusterUseCases {
     view: InventoryView,
     overrideEdits?: boolean,
   ): Promise<Plan> {
-    const skipped = unreadOf(siteFiles).flatMap(itemsOfFault);
+    const skipped = unreadOf(siteFiles).flatMap(itemsOfError);
     const proposal = this.#site.propose(siteFiles, skipped);
     const { overridden } = proposal;
     const draft = { ...(await read()), hash: this.#hash(text, proposal), siteFiles, skipped };

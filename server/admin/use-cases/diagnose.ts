@@ -79,7 +79,7 @@ export class DiagnoseUseCases {
       wait: tracker.statusOf(node).wait,
       rules: deps.jobRules.of(node.id),
       bootsLocally: bootsLocally(node, deps.directory),
-      headFaults: await this.#faultsFor(node, events),
+      bootProblems: await this.#bootProblemsOf(node, events),
       stalledMachines: events.length === 0 ? await this.#stalledMachines(node) : [],
     });
     const problems = await this.#problemsOf(node, phase);
@@ -109,7 +109,7 @@ export class DiagnoseUseCases {
       ...(await this.#history(mac, tracker.phaseOfMachine(mac), boot?.id, events)),
       machine: tracker.discovered().find((seen) => seen.mac === mac),
       phaseSinceMs: boot?.startedAtMs ?? 0,
-      headFaults: running()?.faults() ?? [],
+      bootProblems: running()?.faults() ?? [],
     };
   }
 
@@ -119,7 +119,7 @@ export class DiagnoseUseCases {
     phase: Phase,
     bootId: number | undefined,
     events: readonly BootEvent[],
-  ): Promise<Omit<Case, "phaseSinceMs" | "headFaults">> {
+  ): Promise<Omit<Case, "phaseSinceMs" | "bootProblems">> {
     const deps = this.#deps;
     const [node, subject, macs] =
       typeof machine === "string" ? [undefined, machine, [machine]] : [machine, machine.name, machine.macs];
@@ -171,12 +171,12 @@ export class DiagnoseUseCases {
     return problems.filter(({ kind }) => !explained.has(kind));
   }
 
-  async #faultsFor(node: ClusterNode, events: readonly BootEvent[]): Promise<HeadFault[]> {
+  async #bootProblemsOf(node: ClusterNode, events: readonly BootEvent[]): Promise<HeadFault[]> {
     const { running, directory, nextBoots } = this.#deps;
     const ofServers = running()?.faults() ?? [];
     if (bootsLocally(node, directory)) return ofServers.filter(({ stops }) => stops === "offered");
     return [
-      ...(await nextBoots.obstaclesOf(node)),
+      ...(await nextBoots.problemsOf(node)),
       ...ofServers,
       ...this.#untrustedKernel(node, events),
       ...(await this.#rootDamage(node)),
@@ -214,7 +214,7 @@ function isBooting(phase: Phase): boolean {
 
 /** Shows each cause once, with its consequences on the lines below it. Only a cause has a remedy. */
 function problemFacts(phase: Phase, problems: readonly OpenProblem[]): Facts {
-  // The diagnosis of a node that is not up lists all obstacles itself.
+  // The diagnosis of a node that is not up lists all boot problems itself.
   const causes = byCause(problems.filter(({ kind }) => phase === "up" || kind !== "next-boot"));
   const isCounted = phase === "up" && causes.length > 0;
   const refused = phase === "up" ? undefined : problems.find(({ kind }) => kind === "unreported");

@@ -38,7 +38,7 @@ type Deps = Pick<
   nodeChecks: Pick<UseCaseDeps["nodeChecks"], "reported" | "heard">;
   healthDrains: Pick<UseCaseDeps["healthDrains"], "failed">;
   liveUpdates: Pick<UseCaseDeps["liveUpdates"], "reported">;
-  nextBoots: Pick<UseCaseDeps["nextBoots"], "obstacles">;
+  nextBoots: Pick<UseCaseDeps["nextBoots"], "problems">;
   frontend: Pick<UseCaseDeps["frontend"], "connectionsOf">;
   slurm: Pick<UseCaseDeps["slurm"], "jobsOn">;
 };
@@ -127,7 +127,7 @@ export class NodeReportUseCases {
     const orders = this.#ordersOf(node);
     last.hadOrders = hasAny(orders);
     // A reboot can wait hours for jobs, and a template can break meanwhile. An agent reboots only right after such a response.
-    if (orders.reboot !== undefined && (await this.#deps.nextBoots.obstacles([node])).size > 0)
+    if (orders.reboot !== undefined && (await this.#deps.nextBoots.problems([node])).size > 0)
       orders.reboot = undefined;
     return { ...versions, ...orders };
   }

@@ -4,7 +4,7 @@ import { mapInSlices } from "../../base/lib/steps.ts";
 import { every } from "../../base/os/every.ts";
 import { waitOf } from "../../netboot/tracker/readiness.ts";
 import { reportedProblems } from "../../netboot/tracker/reported-problems.ts";
-import { type BootObstacles, obstacleText } from "../../nodes/overlay/next-boots.ts";
+import { type NextBootProblems, bootProblemText } from "../../nodes/overlay/next-boots.ts";
 import { failuresText } from "../../state/model/health.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { type Problem, ofHead, ofNode, type OpenProblem } from "../../state/problems/open-problem.ts";
@@ -25,15 +25,15 @@ export class ProblemList {
   readonly updates: UpdateSurvey;
   readonly #deps: UseCaseDeps;
   readonly #absences: Absences;
-  readonly #obstacleSearch: RepeatedWork;
-  #obstacles: BootObstacles = new Map();
+  readonly #nextBootCheck: RepeatedWork;
+  #nextBootProblems: NextBootProblems = new Map();
   #stop: (() => Promise<void>) | undefined;
 
   constructor(deps: UseCaseDeps) {
     this.#deps = deps;
     this.updates = new UpdateSurvey(deps);
     this.#absences = new Absences(deps);
-    this.#obstacleSearch = new RepeatedWork(deps.log, "cannot check the next boots of nodes");
+    this.#nextBootCheck = new RepeatedWork(deps.log, "cannot check the next boots of nodes");
   }
 
   onClockStep(step: ClockStep): void {
@@ -53,7 +53,7 @@ export class ProblemList {
     const survey = every({ intervalMs: surveyIntervalMs, log, failure }, () => this.updates.advance());
     this.#stop = () => {
       unsubscribe();
-      this.#obstacleSearch.clear();
+      this.#nextBootCheck.clear();
       return survey.stop();
     };
   };
@@ -63,7 +63,7 @@ export class ProblemList {
   /** Returns all problems, also those that planned work explains. */
   async all(): Promise<OpenProblem[]> {
     const nodes = [...this.#deps.directory.nodes()];
-    await this.#findObstacles(nodes);
+    await this.#checkNextBoots(nodes);
     const nowMs = systemClock.nowMs();
     return [...this.ofHead(), ...(await mapInSlices(nodes, (node) => this.ofNode(node, nowMs))).flat()];
   }
@@ -85,7 +85,7 @@ export class ProblemList {
 
   /** Returns a node's problems, after the slow checks have been repeated for it. */
   async refreshed(node: ClusterNode): Promise<OpenProblem[]> {
-    await this.#findObstacles([node]);
+    await this.#checkNextBoots([node]);
     await this.updates.check(node);
     return this.ofNode(node, systemClock.nowMs());
   }
@@ -93,20 +93,25 @@ export class ProblemList {
   /** A drain announces work on the node, so its problems raise no alarm unless they lose data. */
   ofNode(node: ClusterNode, nowMs: number): OpenProblem[] {
     const isDrained = this.#deps.jobRules.of(node.id).drained !== undefined;
-    return this.#findingsOf(node, nowMs).map((finding) =>
+    return this.#problemsOf(node, nowMs).map((finding) =>
       ofNode(node, isDrained && !finding.losesData ? { ...finding, isPlanned: true } : finding),
     );
   }
 
-  #findingsOf(node: ClusterNode, nowMs: number): Problem<NodeKind>[] {
+  #problemsOf(node: ClusterNode, nowMs: number): Problem<NodeKind>[] {
     const { tracker } = this.#deps;
     const { phase, phaseSinceMs } = tracker.stateOf(node);
     const findings =
       phase === "up" ? this.#whileUp(node) : [this.#absences.problemOf(node, nowMs) ?? []].flat();
     findings.push(...this.#deps.reportWatch.problemsOf(node, phase, findings));
-    const obstacle = this.#obstacles.get(node.id);
+    const obstacle = this.#nextBootProblems.get(node.id);
     if (obstacle !== undefined)
-      findings.push({ kind: "next-boot", subject: "", text: obstacleText(obstacle), remedy: obstacle.hint });
+      findings.push({
+        kind: "next-boot",
+        subject: "",
+        text: bootProblemText(obstacle),
+        remedy: obstacle.hint,
+      });
     const waitingFor = nowMs - phaseSinceMs < longWaitMs ? undefined : waitOf(tracker, node, nowMs);
     if (waitingFor !== undefined)
       findings.push({ kind: "wait", subject: "", text: `waiting for ${waitingFor}` });
@@ -121,7 +126,7 @@ export class ProblemList {
       effectiveSettings(node, directory),
     );
     // A template that fails in an update fails in the next boot too, and is reported once.
-    if (this.#obstacles.get(node.id)?.stops !== "overlay")
+    if (this.#nextBootProblems.get(node.id)?.stops !== "overlay")
       for (const text of this.updates.of(node)?.errors ?? [])
         findings.push({
           kind: "rendering",
@@ -146,12 +151,12 @@ export class ProblemList {
   }
 
   /** An unreadable image store leaves the earlier results in place, and must not hide the other problems. */
-  async #findObstacles(nodes: readonly ClusterNode[]): Promise<void> {
-    const found = await this.#obstacleSearch.attempt(() => this.#deps.nextBoots.obstacles(nodes));
+  async #checkNextBoots(nodes: readonly ClusterNode[]): Promise<void> {
+    const found = await this.#nextBootCheck.attempt(() => this.#deps.nextBoots.problems(nodes));
     if (found === undefined) return;
-    const obstacles = new Map([...this.#obstacles, ...found]);
+    const all = new Map([...this.#nextBootProblems, ...found]);
     // The survey is slower, so it would report a corrected template as a new problem.
-    for (const { id } of nodes) if (!found.has(id) && obstacles.delete(id)) this.updates.forget(id);
-    this.#obstacles = obstacles;
+    for (const { id } of nodes) if (!found.has(id) && all.delete(id)) this.updates.forget(id);
+    this.#nextBootProblems = all;
   }
 }

@@ -1,7 +1,7 @@
 import { type AddressNumbers, numbersFor } from "./address-numbers.ts";
 import { BusyPoll } from "./busy-poll.ts";
 import { DatagramReceiver } from "./datagram-receiver.ts";
-import { DatagramSender, type SendFault } from "./datagram-sender.ts";
+import { DatagramSender, type SendError } from "./datagram-sender.ts";
 import { type DescriptorWatch, watchDescriptor } from "./descriptor-watch.ts";
 import { type DeviceAddress, boundPort, deviceUdpDescriptor } from "./device-socket.ts";
 import { type Libc, type PinnedBytes, sharedLibc } from "./libc.ts";
@@ -56,7 +56,7 @@ export type DatagramHandlers = {
   /** `bytes` is good until this returns, and is overwritten then. */
   onDatagram: (bytes: Buffer, address: number, port: number) => void;
   /** A datagram that the kernel would not send (EPERM, ENETUNREACH…); the others are sent all the same. */
-  onSendFault?: (fault: SendFault) => void;
+  onSendFault?: (fault: SendError) => void;
   onError?: (error: Error) => void;
 };
 
@@ -139,8 +139,8 @@ class Port implements DatagramPort {
     this.#batchesPerTurn = batchesPerTurn;
     this.#handlers = handlers;
     this.port = boundPort(fd);
-    const onFault = (name: string): void => handlers.onError?.(new Error(`cannot receive: ${name}`));
-    this.#receiver = new DatagramReceiver(this.#libc, fd, numbers, datagramBytes, onFault);
+    const onError = (name: string): void => handlers.onError?.(new Error(`cannot receive: ${name}`));
+    this.#receiver = new DatagramReceiver(this.#libc, fd, numbers, datagramBytes, onError);
     this.#sender = new DatagramSender(this.#libc, fd, numbers, (fault) => handlers.onSendFault?.(fault));
     this.#busyPoll = new BusyPoll({
       isWanted: () => !this.#closed && isBusyPolled(),

@@ -23,7 +23,7 @@ export class DatagramReceiver {
   readonly #fd: number;
   readonly #numbers: AddressNumbers;
   readonly #slotBytes: number;
-  readonly #onFault: (name: string) => void;
+  readonly #onError: (name: string) => void;
   // Held for as long as the kernel may write there.
   readonly #headers: PinnedBytes;
   readonly #vectors: PinnedBytes;
@@ -35,19 +35,19 @@ export class DatagramReceiver {
   readonly #views: Buffer[] = [];
   #truncated = 0;
 
-  /** `onFault`: the errno's name, of what kept it from receiving. */
+  /** `onError`: the errno's name, of what kept it from receiving. */
   constructor(
     libc: Libc,
     fd: number,
     numbers: AddressNumbers,
     slotBytes: number,
-    onFault: (name: string) => void,
+    onError: (name: string) => void,
   ) {
     this.#libc = libc;
     this.#fd = fd;
     this.#numbers = numbers;
     this.#slotBytes = slotBytes;
-    this.#onFault = onFault;
+    this.#onError = onError;
     this.#headers = pinnedBytes(batchDatagrams * messageWords * 4);
     this.#vectors = pinnedBytes(batchDatagrams * vectorWords * 4);
     this.#names = pinnedBytes(batchDatagrams * numbers.nameWords * 4);
@@ -80,7 +80,7 @@ export class DatagramReceiver {
   /** Hands one batch over. @returns whether it was a full one; there may be more then. */
   receive(take: TakeDatagram): boolean {
     const count = this.#libc.recvmmsg(this.#fd, this.#headers.bytes, batchDatagrams, MSG_DONTWAIT, 0n);
-    if (count < 0) this.#tellFault();
+    if (count < 0) this.#reportError();
     for (let slot = 0; slot < count; slot += 1) {
       const header = slot * messageWords;
       if (((this.#headerWords[header + message.flags] ?? 0) & MSG_TRUNC) !== 0) {
@@ -96,9 +96,9 @@ export class DatagramReceiver {
     return count === batchDatagrams;
   }
 
-  #tellFault(): void {
+  #reportError(): void {
     const errno = lastErrno(this.#libc);
-    if (errno !== EAGAIN && errno !== EINTR) this.#onFault(errnoName(errno));
+    if (errno !== EAGAIN && errno !== EINTR) this.#onError(errnoName(errno));
   }
 
   #view(slot: number, length: number): Buffer {

@@ -12,7 +12,7 @@ import {
 import { EAGAIN, EINTR, MSG_DONTWAIT } from "./linux.ts";
 
 /** A datagram that could not be sent, with the errno's name. */
-export type SendFault = { name: string; address: number; port: number };
+export type SendError = { name: string; address: number; port: number };
 
 const queueMessages = 256;
 const queueVectors = 1024;
@@ -41,7 +41,7 @@ export class DatagramSender {
   readonly #libc: Libc;
   readonly #fd: number;
   readonly #numbers: AddressNumbers;
-  readonly #onFault: (fault: SendFault) => void;
+  readonly #onError: (fault: SendError) => void;
   // Held for as long as the kernel may read there.
   readonly #headers = pinnedBytes(queueMessages * messageWords * 4);
   readonly #vectors = pinnedBytes(queueVectors * vectorWords * 4);
@@ -63,15 +63,15 @@ export class DatagramSender {
   #trains = true;
   #unsent = 0;
 
-  /** `onFault`: of a datagram that could not be sent. */
-  constructor(libc: Libc, fd: number, numbers: AddressNumbers, onFault: (fault: SendFault) => void) {
+  /** `onError`: of a datagram that could not be sent. */
+  constructor(libc: Libc, fd: number, numbers: AddressNumbers, onError: (fault: SendError) => void) {
     this.#libc = libc;
     this.#fd = fd;
     this.#numbers = numbers;
     const nameBytes = numbers.nameWords * 4;
     this.#names = pinnedBytes(queueMessages * nameBytes);
     this.#nameWords = wordsOf(this.#names);
-    this.#onFault = onFault;
+    this.#onError = onError;
     const controls = wordsOf(this.#controls);
     for (let index = 0; index < queueMessages; index += 1) {
       const header = index * messageWords;
@@ -223,7 +223,7 @@ export class DatagramSender {
     if (isTrain && (errno === EIO || errno === EINVAL || errno === EMSGSIZE)) this.#trains = false;
     this.#first += 1;
     this.#unsent += 1;
-    this.#onFault({
+    this.#onError({
       name: errnoName(errno),
       address: this.#numbers.read(this.#nameWords, name),
       port: ((first >>> 8) & 0xff00) | (first >>> 24),

@@ -52,7 +52,7 @@ class Watch implements DescriptorWatch {
   readonly #onReadable: () => void;
   readonly #readable: bigint;
   #coming = false;
-  #faulty = false;
+  #hasFailed = false;
   /** When it is looked at again, after an error or a rest. */
   #again: NodeJS.Timeout | undefined;
   #closed = false;
@@ -62,7 +62,7 @@ class Watch implements DescriptorWatch {
     if (this.#closed) return;
     this.#onReadable();
     // Reading has taken the error off the socket; were it to stay, this would be all that the process does.
-    if (this.#faulty && !this.#closed) this.#startIn(retryMs);
+    if (this.#hasFailed && !this.#closed) this.#startIn(retryMs);
   };
 
   constructor(fd: number, onReadable: () => void) {
@@ -77,7 +77,7 @@ class Watch implements DescriptorWatch {
       { arguments: ["u64", "i32", "i32"], return: "void" },
       (_handle, status) => {
         // An error of the socket (POLLERR): libuv has stopped looking.
-        if (status < 0) this.#faulty = true;
+        if (status < 0) this.#hasFailed = true;
         if (this.#coming) return;
         this.#coming = true;
         setImmediate(this.#read);
@@ -91,7 +91,7 @@ class Watch implements DescriptorWatch {
 
   rest(ms: number): void {
     // After an error it rests anyway, and longer.
-    if (this.#closed || this.#faulty) return;
+    if (this.#closed || this.#hasFailed) return;
     this.#uv.uv_poll_stop(this.#pointer);
     this.#startIn(ms);
   }
@@ -118,7 +118,7 @@ class Watch implements DescriptorWatch {
   }
 
   #startIn(ms: number): void {
-    this.#faulty = false;
+    this.#hasFailed = false;
     clearTimeout(this.#again);
     this.#again = setTimeout(() => this.#start(), ms);
   }

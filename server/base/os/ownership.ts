@@ -122,9 +122,9 @@ export function obstaclesIn(area: Area): string[] {
     .map((name) => join(path, name));
 }
 
-export const obstacleHint = "move the files away, or configure another directory";
+export const foreignFilesHint = "move the files away, or configure another directory";
 
-export function describeObstacles(paths: readonly string[]): string {
+export function describeForeignFiles(paths: readonly string[]): string {
   return `files that Provision did not create are in the way: ${namesOf(paths)}`;
 }
 
@@ -136,7 +136,8 @@ export function namesOf(paths: readonly string[]): string {
 
 /** @throws AppError("conflict") if there are any */
 export function refuseObstacles(paths: readonly string[]): void {
-  if (paths.length > 0) throw new AppError("conflict", describeObstacles(paths), { hint: obstacleHint });
+  if (paths.length > 0)
+    throw new AppError("conflict", describeForeignFiles(paths), { hint: foreignFilesHint });
 }
 
 /**

@@ -1,6 +1,6 @@
 import Handlebars from "handlebars";
 import type { Dialect, Scope, TemplateFunction, Use } from "./dialect.ts";
-import { refusal } from "./fault.ts";
+import { refusal } from "./error.ts";
 
 /** The only helper behind a dialect. Handlebars wraps every helper for each rendering, so more of them would slow all templates. */
 export const dialectHelper = "dialect call";

@@ -5,7 +5,7 @@ import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
 import type { Steps } from "../lib/steps.ts";
 import type { Dialect } from "./dialect.ts";
-import { templateFault } from "./fault.ts";
+import { templateError } from "./error.ts";
 import { compileProgram, type Program } from "./program.ts";
 
 /** The Handlebars templates of one directory. */
@@ -96,7 +96,7 @@ export function templatesFrom(find: (name: string) => TemplateSource, dialect?: 
 export function templateText(bytes: Buffer, place: string): string {
   checkSize(bytes.length, place);
   if (!isUtf8(bytes))
-    throw templateFault("the template is not UTF-8; set a binary file as content instead", place);
+    throw templateError("the template is not UTF-8; set a binary file as content instead", place);
   return bytes.toString();
 }
 
@@ -117,13 +117,13 @@ function versionOf(file: string, place: string): string {
 
 function checkSize(bytes: number, place: string): void {
   if (bytes > limits.templateBytes)
-    throw templateFault(`the template ${exceedsLimit(limits.templateBytes, "bytes")}`, place);
+    throw templateError(`the template ${exceedsLimit(limits.templateBytes, "bytes")}`, place);
 }
 
 /** Compiles the text of a template. `place` is its name in error messages. @throws AppError "invalid" */
 export function compileTemplate(source: string, place: string, dialect?: Dialect): Omit<Compiled, "version"> {
   const fail = (error: unknown): never => {
-    throw templateFault(error, place);
+    throw templateError(error, place);
   };
   const located = <Result>(work: () => Result): Result => {
     try {

@@ -5,7 +5,7 @@ import { mapInSteps, type Steps } from "../lib/steps.ts";
 import { Budget, checkSource } from "./bounds.ts";
 import { type DialectCall, dialectHelper, withDialect } from "./dialect-calls.ts";
 import type { Dialect } from "./dialect.ts";
-import { refusal } from "./fault.ts";
+import { refusal } from "./error.ts";
 import { NodeSamples } from "./node-samples.ts";
 import { helpers } from "./quoting.ts";
 import { strictProgram, text } from "./strict-program.ts";

@@ -1,6 +1,6 @@
 import Handlebars from "handlebars";
 import { messageOf } from "../lib/errors.ts";
-import { refusal } from "./fault.ts";
+import { refusal } from "./error.ts";
 import { scalarText } from "./functions.ts";
 import { helpers } from "./quoting.ts";
 

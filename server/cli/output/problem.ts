@@ -37,14 +37,14 @@ export function exitStatusOfError(error: unknown): number {
   return error instanceof AppError ? exitStatusOf[error.code] : 1;
 }
 
-/** Creates a usage error. `place` is the option or argument at fault, or empty. */
+/** Creates a usage error. `place` is the invalid option or argument, or empty. */
 export function usageError(place: string, message: string, hint?: string): AppError {
   const options = hint === undefined ? {} : { hint };
   return new AppError("invalid", place === "" ? message : `${place}: ${message}`, options);
 }
 
 /** Explains a failed connection to the head's socket. Returns undefined if the cause is that no head is running. */
-export function socketProblem(error: unknown, socket: string): AppError | undefined {
+export function socketError(error: unknown, socket: string): AppError | undefined {
   switch (errnoOf(error)) {
     case "ENOENT":
     case "ECONNREFUSED": {

@@ -20,7 +20,7 @@ import { buildCommand } from "./architecture-fault.ts";
 import { type BootPlan, lacking } from "./boot-plan.ts";
 import { rootFormOf } from "./root-arguments.ts";
 
-/** Returns a fault for each file of the plan's image that is missing or unreadable on the head. */
+/** Returns a problem for each file of the plan's image that is missing or unreadable on the head. */
 export function imageFaults(plan: BootPlan): HeadFault[] {
   const faults: HeadFault[] = [];
   const { image, reference } = plan;
@@ -73,7 +73,7 @@ export function loaderFilesOf(firmware: string, kind: LoaderKind): string[] {
   return first === undefined ? [] : [first];
 }
 
-/** Returns a fault for each of the loader files that is in none of the directories from which it would be served. */
+/** Returns a problem for each of the loader files that is in none of the directories from which it would be served. */
 export function loaderFaults(
   files: readonly string[],
   directoriesOf: (file: string) => readonly string[],

@@ -149,7 +149,7 @@ class Server {
       this.#router?.send(encodeAdvertisement(answer.advertisement), answer.to);
       this.#count("sent.router-advertisement");
     } catch (error) {
-      this.#fault(error, "a router solicitation");
+      this.#logError(error, "a router solicitation");
     }
   }
 
@@ -175,7 +175,7 @@ class Server {
       );
       this.#count(`sent.${decision.message.type}`);
     } catch (error) {
-      this.#fault(error, "a DHCPv6 request");
+      this.#logError(error, "a DHCPv6 request");
       const sender = { mac: macOfAddress(source), address: source };
       this.#options.note?.({
         protocol: "DHCPv6",
@@ -215,7 +215,7 @@ class Server {
   }
 
   /** Whatever a packet does, the next one is answered. */
-  #fault(error: unknown, what: string): void {
+  #logError(error: unknown, what: string): void {
     if (error instanceof DecodeError) return this.#count(`dropped.malformed.${error.code}`);
     this.#count("dropped.defect");
     this.#options.log.error({ err: error }, `cannot process ${what}`);

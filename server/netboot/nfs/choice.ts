@@ -27,20 +27,20 @@ export type ServersFound = {
 
 /** Selects the NFS server. `auto` prefers the kernel server if it is usable, and otherwise Ganesha. */
 export function chooseBackend(wanted: "auto" | BackendName, found: ServersFound): BackendName {
-  const kernel = kernelObstacle(found.kernel);
-  const ganesha = ganeshaObstacle(found.ganesha);
+  const kernel = kernelProblem(found.kernel);
+  const ganesha = ganeshaProblem(found.ganesha);
   if (wanted !== "ganesha" && kernel === undefined) return "kernel";
   if (wanted !== "kernel" && ganesha === undefined) return "ganesha";
-  const obstacles = [
+  const problems = [
     ...(wanted === "ganesha" || kernel === undefined ? [] : [`kernel NFS server: ${kernel.message}`]),
     ...(wanted === "kernel" || ganesha === undefined ? [] : [`NFS-Ganesha: ${ganesha.message}`]),
   ];
   const hint = wanted === "kernel" ? kernel?.hint : ganesha?.hint;
-  const message = `no usable NFS server (${obstacles.join("; ")})`;
+  const message = `no usable NFS server (${problems.join("; ")})`;
   throw new AppError("environment", message, hint === undefined ? {} : { hint });
 }
 
-function kernelObstacle(kernel: ServersFound["kernel"]): Explanation | undefined {
+function kernelProblem(kernel: ServersFound["kernel"]): Explanation | undefined {
   const useGanesha = 'set nfs.backend to "ganesha"';
   if (kernel.namespaced) {
     return { message: "it cannot serve the network namespace that the head runs in", hint: useGanesha };
@@ -55,7 +55,7 @@ function kernelObstacle(kernel: ServersFound["kernel"]): Explanation | undefined
   return undefined;
 }
 
-function ganeshaObstacle(ganesha: ServersFound["ganesha"]): Explanation | undefined {
+function ganeshaProblem(ganesha: ServersFound["ganesha"]): Explanation | undefined {
   const hint = installHint("nfs-ganesha", "nfs-ganesha-vfs");
   if (ganesha.program === undefined) return { message: "ganesha.nfsd is not installed", hint };
   if (!ganesha.vfs) return { message: "its VFS module is not installed", hint };

@@ -54,7 +54,7 @@ export type ExportConfig = Pick<
 
 /** Returns the exports for a configuration. Throws if a directory is unsafe to export or its path is invalid. */
 export function exportsOf(config: ExportConfig): NfsExports {
-  const faults = exportFaults(config);
+  const faults = exportErrors(config);
   if (faults.length > 0) {
     throw new AppError("invalid", "the configured directories cannot be exported over NFS", { faults });
   }
@@ -93,12 +93,12 @@ export function withRoots(exports: NfsExports, roots: readonly string[]): NfsExp
 }
 
 /** Everything that keeps the configured directories from being exported; empty when all is well. */
-export function exportFaults(
+export function exportErrors(
   config: Pick<ExportConfig, "imageStore" | "sharedDirectory" | "stateDirectory">,
 ): ValidationError[] {
   const faults: ValidationError[] = [];
   for (const place of ["imageStore", "sharedDirectory"] as const) {
-    const message = pathFault(config[place]);
+    const message = pathError(config[place]);
     if (message !== undefined) faults.push({ path: [place], message });
   }
   const { imageStore, sharedDirectory, stateDirectory } = config;
@@ -161,7 +161,7 @@ function mountOf(exports: NfsExports, path: string, options: string): Mount {
 }
 
 /** The path goes onto kernel command lines, into Ganesha's configuration and into exportfs arguments unquoted. */
-function pathFault(path: string): string | undefined {
+function pathError(path: string): string | undefined {
   if (!path.startsWith("/")) return `${path} is not an absolute path`;
   if (withoutSlash(path) === "") return "the head's root directory must not be exported";
   if (!/^[A-Za-z0-9/._+@-]+$/.test(path)) {

@@ -4,7 +4,7 @@ import { stateArea } from "../../state/store/head-areas.ts";
 import { claim, removeFound, surveyEntry } from "../../base/os/ownership.ts";
 import { nfsRecovery } from "../../state/store/head-files.ts";
 import type { Config } from "../../state/config/config.ts";
-import { exportObstacle } from "../../state/config/export-directory.ts";
+import { exportProblem } from "../../state/config/export-directory.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { readRecord } from "../../base/os/child.ts";
@@ -249,7 +249,7 @@ function recorderProblem(recorder: Supervisor | undefined): string | undefined {
 export function availableExports(config: ExportConfig): { exports: NfsExports; problem: string | undefined } {
   const checked = (config.exports ?? []).map((entry) => ({
     entry,
-    obstacle: entry.source === undefined ? exportObstacle(entry) : undefined,
+    obstacle: entry.source === undefined ? exportProblem(entry) : undefined,
   }));
   const available = checked.flatMap(({ entry, obstacle }) => (obstacle === undefined ? [entry] : []));
   const reasons = checked.flatMap(({ obstacle }) => obstacle?.message ?? []);

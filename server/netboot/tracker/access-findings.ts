@@ -3,12 +3,12 @@ import type { BootEvent } from "../../state/model/boot-event.ts";
 import type { Phase } from "../../state/model/phase.ts";
 import type { Facts } from "../../state/model/findings.ts";
 
-type Refusal = BootEvent & { kind: "refused"; address: string };
+type AccessRefusalEvent = BootEvent & { kind: "refused"; address: string };
 
 const maxFindings = 5;
 
 /** Returns true if a request was refused because its sender may not act as the node. Such an event is not a step of the node's boot. */
-export function isAccessRefusal(event: BootEvent): event is Refusal {
+export function isAccessRefusal(event: BootEvent): event is AccessRefusalEvent {
   return event.kind === "refused" && event.address !== undefined;
 }
 

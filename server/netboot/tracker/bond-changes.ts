@@ -27,8 +27,8 @@ function failover(before: BondReport | undefined, { name, active, failovers }: B
 }
 
 function linkNews(before: BondReport | undefined, bond: BondReport): BondNews[] {
-  const known = before === undefined ? [] : faultsOf(before);
-  const faults = faultsOf(bond);
+  const known = before === undefined ? [] : problemsOf(before);
+  const faults = problemsOf(bond);
   if (faults.some((fault) => !known.includes(fault)))
     return [{ bond: bond.name, change: "degraded", message: bondTrouble(bond) ?? "" }];
   if (known.length === 0 || faults.length > 0) return [];
@@ -50,7 +50,7 @@ export function linkProblems({ bonds = [], missingPorts = [] }: Links): Problem<
       const [subject, trouble] = [bond.name, bondTrouble(bond)];
       return trouble === undefined
         ? []
-        : [{ kind: "bond", subject, text: `bond ${subject}: ${trouble}`, severity: faultsOf(bond).length }];
+        : [{ kind: "bond", subject, text: `bond ${subject}: ${trouble}`, severity: problemsOf(bond).length }];
     }),
   ];
 }
@@ -63,10 +63,10 @@ export function bondTrouble(bond: BondReport): string | undefined {
     if (reason !== undefined) return `${names} ${reason}`;
     return ports.length === bond.ports.length ? "no member NIC has link" : `no link on ${names}`;
   });
-  return [...wholeBondFaults(bond), ...ofMembers].join("; ") || undefined;
+  return [...wholeBondProblems(bond), ...ofMembers].join("; ") || undefined;
 }
 
-function wholeBondFaults({ reason, up, ports }: BondReport): string[] {
+function wholeBondProblems({ reason, up, ports }: BondReport): string[] {
   if (reason !== undefined) return [reason];
   if (up) return [];
   if (ports.length === 0) return ["has no member NICs"];
@@ -74,7 +74,7 @@ function wholeBondFaults({ reason, up, ports }: BondReport): string[] {
   return ports.some((port) => port.up) ? ["is down"] : [];
 }
 
-/** Identifies what is wrong with a bond: its own fault, and the names of the members that are not up. */
-function faultsOf(bond: BondReport): string[] {
-  return [...wholeBondFaults(bond), ...bond.ports.flatMap(({ name, up }) => (up ? [] : name))];
+/** Identifies what is wrong with a bond: its own problem, and the names of the members that are not up. */
+function problemsOf(bond: BondReport): string[] {
+  return [...wholeBondProblems(bond), ...bond.ports.flatMap(({ name, up }) => (up ? [] : name))];
 }

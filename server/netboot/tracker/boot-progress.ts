@@ -3,7 +3,7 @@ import type { BootEvent } from "../../state/model/boot-event.ts";
 import { type BootStep, bootSteps, type Phase, stepIndex } from "../../state/model/phase.ts";
 import { isAccessRefusal } from "./access-findings.ts";
 
-type Refusal = BootEvent & { kind: "refused" };
+type RefusalEvent = BootEvent & { kind: "refused" };
 
 /** The attempts that have ended since the node was last up. `step` and `reason` are those of the latest one. */
 export type Failures = { count: number; step: BootStep; reason: string | undefined };
@@ -16,7 +16,7 @@ export type Progress = {
   /** When the attempt reached that step. A repeated request is no progress. */
   atMs: number;
   /** The refused request that still blocks the attempt. */
-  refusal?: Refusal | undefined;
+  refusal?: RefusalEvent | undefined;
   /** The error that the node has reported. */
   reason?: string;
   /** The attempt waits in the boot queue, so a loader that gives up there has not failed. */
@@ -119,7 +119,7 @@ export type Activity = {
  */
 export type Course =
   | { state: "proceeding" | "failed" }
-  | { state: "refused"; refusal: Refusal }
+  | { state: "refused"; refusal: RefusalEvent }
   | { state: "stalled"; step: BootStep; limitMs: number }
   | { state: "retrying" | "looping"; failures: Failures };
 

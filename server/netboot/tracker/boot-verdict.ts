@@ -99,7 +99,7 @@ function isLooping(given: Case, { count, step, reason }: Failures): Verdict {
   };
 }
 
-/** The node's own error is known, but a fault of the head or of the network that explains it comes first. */
+/** The node's own error is known, but a problem of the head or of the network that explains it comes first. */
 function reportedCauses(given: Case, step: BootStep, reason: string): Cause[] {
   const evident = knownCauses(given, step, given.events);
   const jumbo = given.network?.dropsJumboFrames === true ? mountCauses(given).slice(0, 1) : [];

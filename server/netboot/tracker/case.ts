@@ -35,7 +35,7 @@ export type Case = Requests & {
   power?: WhyResponse["power"];
   network?: NetworkEvidence | undefined;
   /** The current problems on the head that would block this node's boot, the most likely cause first. */
-  headFaults: readonly HeadFault[];
+  bootProblems: readonly HeadFault[];
   /** The machines that sent a boot request and are not in the inventory. */
   unknownMachines: readonly DiscoveredMachine[];
   /** Machines that may be this node, and that stalled before the head could identify them. */

@@ -17,7 +17,7 @@ export function diagnose(given: Case): WhyResponse {
   const { subject, phase, power, facts = [] } = given;
   const verdict = verdictOn(given);
   const { causes = [], findings = [], tryNext = [] } = verdict;
-  const faults = phase === "up" ? [] : given.headFaults;
+  const faults = phase === "up" ? [] : given.bootProblems;
   const { stated, others } = statedCauses(causes);
   const incidents = facts.find((each) => each.incidents !== undefined)?.incidents;
   const remarks = facts.flatMap(({ remark }) => remark ?? []);
@@ -96,7 +96,7 @@ function otherAddress({ node, events }: Case): string[] {
 }
 
 function verdictOn(given: Case): Verdict {
-  const { subject, phase, headFaults, facts = [] } = given;
+  const { subject, phase, bootProblems, facts = [] } = given;
   const refusal = facts.find(({ cause }) => cause?.certainty === "known")?.cause;
   if (refusal !== undefined)
     return { observation: `${subject} cannot come up`, causes: [refusal], stuck: true };
@@ -106,7 +106,7 @@ function verdictOn(given: Case): Verdict {
       tryNext: ["provision serve"],
       stuck: true,
     };
-  const outage = headFaults.find(({ severity }) => severity === "outage");
+  const outage = bootProblems.find(({ severity }) => severity === "outage");
   if (outage !== undefined)
     return { observation: `${subject} cannot reach the head`, causes: [headCause(outage)], stuck: true };
   if (given.node === undefined) return unknownMachine(given);
@@ -216,7 +216,7 @@ function causesOfLoss(given: Case): Cause[] {
   return [...headLinkCauses(given), suspected("silent", `it ${states} disconnected from the network`)];
 }
 
-/** With a known power state, `powerFindings` gives the commands. */
+/** With a known power state, `power/findings.ts` gives the commands. */
 function powerOnAdvice(power: Case["power"]): string[] {
   return power === "on" || power === "off" ? [] : ["power the node on again; it boots automatically"];
 }

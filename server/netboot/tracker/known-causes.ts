@@ -11,7 +11,7 @@ import type { Case } from "./case.ts";
 /** Returns what is known to keep a machine from getting past `step`. `events` are those of the attempt that reached it. */
 export function knownCauses(given: Case, step: BootStep, events: readonly BootEvent[]): Cause[] {
   return [
-    ...given.headFaults.filter((fault) => blocks(fault, step)).map(headCause),
+    ...given.bootProblems.filter((fault) => blocks(fault, step)).map(headCause),
     ...otherServer(given, step, events),
     ...missingRoute(given, step),
     ...addressConflicts(given, step),
@@ -23,13 +23,13 @@ export function headCause({ message, hint }: HeadFault): Cause {
 }
 
 /** A bridge or a direct cable also loses its carrier when the machines are off, so a notice about the head's link is only a suspicion. */
-export function headLinkCauses({ headFaults }: Case): Cause[] {
-  return headFaults
+export function headLinkCauses({ bootProblems }: Case): Cause[] {
+  return bootProblems
     .filter(({ stops }) => stops === "offered")
     .map(({ message, hint, severity }) => (severity === "notice" ? suspected : known)("head", message, hint));
 }
 
-/** A fault of a later step does not explain why a machine has stopped before it. */
+/** A problem of a later step does not explain why a machine has stopped before it. */
 function blocks({ stops, severity }: HeadFault, step: BootStep): boolean {
   if (severity === "notice") return false;
   if (stops === "offered") return true;
@@ -133,11 +133,11 @@ export function remedyOfDrop(contact: Contact | undefined): string | undefined {
 
 /** Explains a request that the head could not serve. */
 export function refusalCause(given: Case, { step, message }: { step: string; message: string }): Cause {
-  const { headFaults, contacts = [], events } = given;
+  const { bootProblems, contacts = [], events } = given;
   if (step !== "offered") {
     const fault =
-      headFaults.find(({ stops }) => stops === step) ??
-      headFaults.find(({ severity }) => severity !== "notice");
+      bootProblems.find(({ stops }) => stops === step) ??
+      bootProblems.find(({ severity }) => severity !== "notice");
     return known("refused", message, fault?.hint ?? "provision doctor");
   }
   const offer = lastEventOf(events, "offered");

@@ -2,8 +2,8 @@
 export const longestListenedMs = 1000;
 
 /**
- * Tracks how long each running node has sent no report. Pauses of the head and jumps of its clock do not count, because they are not the
- * node's fault. The nodes are sorted by their last report, so that finding the silent ones is fast.
+ * Tracks how long each running node has sent no report. Pauses of the head and jumps of its clock do not count, because the node has
+ * not caused them. The nodes are sorted by their last report, so that finding the silent ones is fast.
  */
 export class HeardOrder {
   /** Maps each node ID to the value of `#listenedMs` at its last report. The node that has been silent longest comes first. */

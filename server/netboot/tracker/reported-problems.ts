@@ -16,12 +16,12 @@ export function reportedProblems(
   storage: StorageState | undefined,
   { filesystems }: EffectiveSettings,
 ): Problem<NodeKind>[] {
-  const others = [...linkProblems(status), ...status.problems.map(findingOf)];
+  const others = [...linkProblems(status), ...status.problems.map(problemOf)];
   if (storage === undefined) return others;
   return withStorageCauses([...storageProblems(storage, filesystems), ...others], filesystems);
 }
 
-function findingOf(problem: NodeProblem): Problem<NodeKind> {
+function problemOf(problem: NodeProblem): Problem<NodeKind> {
   const { kind, subject, cause } = problem;
   const facts = { text: problemText(problem), check: checkBehind(problem), ...(cause && { cause }) };
   if (kind === "check" && subject === crashCheck) return { ...facts, kind: "crashes", subject };

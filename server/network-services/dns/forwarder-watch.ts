@@ -37,7 +37,7 @@ export class ForwarderWatch {
     });
     const task = { pauseMs: checkMs, now: true, log, failure: "cannot probe the DNS forwarders" } as const;
     this.#loop = every(task, async (signal) => {
-      // The loop reads the records, so that a fault of the database does not keep DNS from starting.
+      // The loop reads the records, so that an error of the database does not keep DNS from starting.
       if (!this.#isLoaded) this.health.load(await store.all());
       this.#isLoaded = true;
       await this.health.probeDue(ask, signal);

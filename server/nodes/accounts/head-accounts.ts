@@ -16,7 +16,7 @@ import { every, type Loop } from "../../base/os/every.ts";
 import { AccessChecks } from "./access-checks.ts";
 import { HeadIdRanges } from "./head-id-ranges.ts";
 import { cachedHomeOwners } from "./home-owners.ts";
-import { describeFinding, type Finding, leftOut } from "./left-out.ts";
+import { describeOmission, type Omission, leftOut } from "./left-out.ts";
 import { type Database, localAccountFiles, nssService, nsswitchFile, servicesOf } from "./nss.ts";
 import { directoryOwners } from "./query.ts";
 import { emptyService, readService, type ServiceAccounts } from "./read-service.ts";
@@ -62,7 +62,7 @@ export class HeadAccounts {
   readonly #homeOwners: () => Promise<readonly number[]>;
   readonly #access: AccessChecks;
   readonly #idRanges = new HeadIdRanges();
-  #findings: readonly Finding[] = [];
+  #omissions: readonly Omission[] = [];
   #logged = new Set<string>();
   #services = new Map<string, NssState>();
   #nsswitchVersion = "";
@@ -130,7 +130,7 @@ export class HeadAccounts {
     const { uidMin, uidMax } = this.#rule;
     const sources = [...this.#services.keys()].join(", ");
     const summary = `users: ${users.length}, groups: ${groups.length} (IDs ${uidMin}-${uidMax}, from ${sources})`;
-    const findings = this.#findings.map((finding) => describeFinding(finding, maxNames.status));
+    const findings = this.#omissions.map((finding) => describeOmission(finding, maxNames.status));
     const { unsafeOwners } = this.#idRanges;
     if (unsafeOwners.length > 0)
       findings.push(
@@ -241,18 +241,18 @@ export class HeadAccounts {
     const accounts = selectAccounts(sources, this.#rule, day);
     const json = sources.length === 0 ? "" : JSON.stringify(accounts);
     this.#selected.day = day;
-    this.#setFindings(leftOut({ sources, rule: this.#rule, copied: accounts, today: day }));
+    this.#setOmissions(leftOut({ sources, rule: this.#rule, copied: accounts, today: day }));
     if (json === this.#selected.json) return;
     this.#selected = { accounts, json, day };
     this.#idRanges.refresh(accounts);
     this.#revision += 1;
   }
 
-  #setFindings(findings: readonly Finding[]): void {
-    this.#findings = findings;
+  #setOmissions(findings: readonly Omission[]): void {
+    this.#omissions = findings;
     // A name is not yet missing while a source has not been read.
     if (this.#loop === undefined || this.#sources().length < this.#services.size) return;
-    const lines = new Set(findings.map((finding) => describeFinding(finding, maxNames.log)));
+    const lines = new Set(findings.map((finding) => describeOmission(finding, maxNames.log)));
     for (const finding of lines.difference(this.#logged))
       this.#log.warn({ finding }, "the nodes' accounts differ from the head's");
     this.#logged = lines;

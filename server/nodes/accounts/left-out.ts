@@ -9,7 +9,7 @@ import {
 } from "./select.ts";
 
 /** Accounts that an administrator may expect on the nodes, with what happened to them and why. */
-export type Finding = { reason: string; names: string[] };
+export type Omission = { reason: string; names: string[] };
 
 /** Debian and systemd assign these UIDs to system accounts. */
 const reservedIds = { first: 60_001, last: 65_535 };
@@ -17,14 +17,14 @@ const reservedIds = { first: 60_001, last: 65_535 };
 type Context = { sources: readonly AccountSource[]; rule: AccountRule; copied: Accounts; today: number };
 
 /** Returns who did not reach the nodes, grouped by reason. System accounts are not reported. */
-export function leftOut(given: Context): Finding[] {
+export function leftOut(given: Context): Omission[] {
   const context = { ...given, rule: withAliases(given.rule, given.sources) };
   return [...notFound(context), ...omittedUsers(context), ...omittedGroups(context)].flatMap(
     ({ reason, names }) => (names.length === 0 ? [] : [{ reason, names: [...new Set(names)].toSorted() }]),
   );
 }
 
-function notFound({ sources, rule, copied }: Context): Finding[] {
+function notFound({ sources, rule, copied }: Context): Omission[] {
   const users = firstUsers(sources);
   const spellings = new Set(sources.flatMap(({ aliases }) => aliases?.passwd ?? []).map(([key]) => key));
   const isUnknown = (name: string): boolean => !users.has(name) && !spellings.has(name);
@@ -38,7 +38,7 @@ function notFound({ sources, rule, copied }: Context): Finding[] {
   ];
 }
 
-function omittedUsers({ sources, rule, today }: Context): Finding[] {
+function omittedUsers({ sources, rule, today }: Context): Omission[] {
   const first = firstUsers(sources);
   const members = new Set(selectedMembers(sources, rule));
   const outside = sources
@@ -73,7 +73,7 @@ function omittedUsers({ sources, rule, today }: Context): Finding[] {
   ];
 }
 
-function omittedGroups({ sources, copied }: Context): Finding[] {
+function omittedGroups({ sources, copied }: Context): Omission[] {
   const groups = sources.flatMap((source) => source.groups);
   const firstGid = new Map(groups.toReversed().map(({ name, gid }) => [name, gid]));
   const users = new Set(namesOf(copied.users));
@@ -104,8 +104,8 @@ function namesOf(entries: readonly { name: string }[]): string[] {
   return entries.map(({ name }) => name);
 }
 
-/** Returns a finding as one line, with at most `maxNames` names. */
-export function describeFinding({ reason, names }: Finding, maxNames: number): string {
+/** Returns an omission as one line, with at most `maxNames` names. */
+export function describeOmission({ reason, names }: Omission, maxNames: number): string {
   const shown = Buffer.from(names.slice(0, maxNames).join(", "), "latin1").toString();
   return `${reason}: ${shown}${names.length > maxNames ? ` and ${names.length - maxNames} more` : ""}`;
 }

@@ -5,7 +5,7 @@ import type { ClusterNode } from "../../state/model/node.ts";
 import { type MatchFacts, matchMachines, type Mismatch, needsConsent } from "./match.ts";
 
 /** Returns what keeps unknown machines from being nodes, going by the last reading of the switches. */
-function obstacles(facts: MatchFacts): Mismatch[] {
+function mismatches(facts: MatchFacts): Mismatch[] {
   const { matches, mismatches } = matchMachines(facts);
   return [
     ...mismatches,
@@ -16,7 +16,7 @@ function obstacles(facts: MatchFacts): Mismatch[] {
 export const discoveryFindings: FeatureFindings<MatchFacts> = {
   why: ({ node }, facts) => {
     if ((node.serial ?? node.relayPort) === undefined) return {};
-    const findings = obstacles(facts).flatMap((each) => (each.node?.id === node.id ? each.message : []));
+    const findings = mismatches(facts).flatMap((each) => (each.node?.id === node.id ? each.message : []));
     const [first] = findings;
     if (node.macs.length > 0) return { findings };
     if (first !== undefined) return { findings, cause: suspected("discovery", first, "provision discover") };
@@ -49,7 +49,7 @@ function otherSerial(
 /** Returns why an unknown machine is not accepted as a node. */
 export function matchFacts(mac: Mac, facts: MatchFacts): Facts {
   return {
-    findings: obstacles(facts)
+    findings: mismatches(facts)
       .filter(({ macs }) => macs.includes(mac))
       .map(({ node, message }) =>
         node === undefined ? message : `not accepted as ${node.name}: ${message}`,

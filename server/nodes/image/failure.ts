@@ -3,11 +3,11 @@ import { installHint } from "../../base/os/system-packages.ts";
 /** What to do about a failed mmdebstrap, from the last of its words. */
 export function failureHint(lines: readonly string[]): string | undefined {
   const text = lines.join("\n");
-  return machineFaultHint(lines) ?? causes.find(([pattern]) => pattern.test(text))?.[1];
+  return machineProblemHint(lines) ?? causes.find(([pattern]) => pattern.test(text))?.[1];
 }
 
-/** Returns advice if this machine's disk or clock is at fault. The package managers then report a failed download or signature too. */
-export function machineFaultHint(lines: readonly string[]): string | undefined {
+/** Returns advice if this machine's disk or clock is the cause. The package managers then report a failed download or signature too. */
+export function machineProblemHint(lines: readonly string[]): string | undefined {
   const text = lines.join("\n");
   if (/no space left on device/i.test(text)) return diskFullHint;
   return /is not valid yet|not live until|certificate is not yet valid/i.test(text)
@@ -53,7 +53,7 @@ export function derivedFailureHint(lines: readonly string[], base: string): stri
   ];
   const text = lines.join("\n");
   const found = specific.find(([pattern]) => pattern.test(text));
-  return machineFaultHint(lines) ?? (found === undefined ? failureHint(lines) : found[1]);
+  return machineProblemHint(lines) ?? (found === undefined ? failureHint(lines) : found[1]);
 }
 
 /** The lines that say why, without the noise of progress. */

@@ -21,7 +21,7 @@ import { manifestOf } from "./versions.ts";
 /** With a `maxAgeDays` of 0, no version is too old. */
 type Context = { catalog: ImageCatalog; nowMs: number; maxAgeDays: number };
 
-type Finding = { reason: (typeof outdatedReasons)[number]; text: string };
+type UpdateReason = { reason: (typeof outdatedReasons)[number]; text: string };
 
 const dayMs = 86_400_000;
 
@@ -47,8 +47,8 @@ export function updateStatus(
   };
 }
 
-function findingsOf(image: ImageVersion, { catalog, nowMs, maxAgeDays }: Context): Finding[] {
-  const findings: Finding[] = [];
+function findingsOf(image: ImageVersion, { catalog, nowMs, maxAgeDays }: Context): UpdateReason[] {
+  const findings: UpdateReason[] = [];
   const days = Math.floor((nowMs - ancestryOf(image, catalog).packagesAtMs) / dayMs);
   if (maxAgeDays > 0 && days > maxAgeDays)
     findings.push({ reason: "old", text: `its packages are ${days} days old` });

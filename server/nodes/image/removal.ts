@@ -22,9 +22,9 @@ export async function removeVersions(
 ): Promise<{ sharedBytes: number }> {
   const kept: string[] = [];
   const removable = versions.filter(({ name, version }) => {
-    const obstacles = obstaclesToRemoval(path.join(store, name, version));
-    if (obstacles.length > 0) kept.push(`cannot remove ${name}@${version}: ${namesOf(obstacles)}`);
-    return obstacles.length === 0;
+    const foreignFiles = foreignFilesInVersion(path.join(store, name, version));
+    if (foreignFiles.length > 0) kept.push(`cannot remove ${name}@${version}: ${namesOf(foreignFiles)}`);
+    return foreignFiles.length === 0;
   });
   const directories = removable.map((each) =>
     dryRun ? path.join(store, each.name, each.version) : withdraw(store, each),
@@ -40,7 +40,7 @@ export async function removeVersions(
   });
 }
 
-function obstaclesToRemoval(directory: string): string[] {
+function foreignFilesInVersion(directory: string): string[] {
   return surveyEntry(directory, versionContents).foreign.flatMap((each) => {
     const real = withRealParent(each);
     const mounts = mountPoints().filter((mount) => `${mount}/`.startsWith(`${real}/`));
@@ -65,9 +65,9 @@ function withdraw(store: string, { name, version }: VersionName): string {
 
 /** Removes what an interrupted copy or removal has left of a version. @throws AppError("conflict") if it has a mount or a foreign file */
 export async function removePartialVersion(directory: string): Promise<void> {
-  const obstacles = obstaclesToRemoval(directory);
-  if (obstacles.length > 0)
-    throw new AppError("conflict", `cannot remove ${directory}: ${namesOf(obstacles)}`);
+  const foreignFiles = foreignFilesInVersion(directory);
+  if (foreignFiles.length > 0)
+    throw new AppError("conflict", `cannot remove ${directory}: ${namesOf(foreignFiles)}`);
   await removeTree(directory);
 }
 

@@ -59,7 +59,7 @@ export async function createRootFile(
     await repackSquashfs(job, earlier, fileDigests);
   else await packSquashfs(job);
   const initrdFeatures = tree.text(initrdFeaturesPlace).split("\n").filter(Boolean);
-  const obstacle = verityObstacle(tree, kernel, initrdFeatures);
+  const obstacle = verityProblem(tree, kernel, initrdFeatures);
   if (obstacle !== undefined)
     log.warn({}, `${obstacle}, so nodes mount the image's directory, and a root in RAM is not verified`);
   const verity = obstacle === undefined ? { verity: await appendHashTree(file, signal) } : {};
@@ -87,7 +87,7 @@ export function readRootFile(
   return { contents: read().catch(() => undefined), [Symbol.dispose]: () => stack.dispose() };
 }
 
-function verityObstacle(tree: Tree, kernel: Kernel, features: readonly string[]): string | undefined {
+function verityProblem(tree: Tree, kernel: Kernel, features: readonly string[]): string | undefined {
   if (!features.includes("root-file"))
     return "the image's initrd is its own or from an earlier release, and cannot open a root file";
   if (!presentModules(tree, kernel).has(verityModule))

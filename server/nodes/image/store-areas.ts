@@ -59,7 +59,7 @@ export function imageArea(path: string): Area {
 }
 
 /** Returns the foreign files that a build would replace. A full disk leaves a log without its header, so one without data does not count. */
-export function obstaclesToImage(path: string): string[] {
+export function foreignFilesForImage(path: string): string[] {
   return obstaclesIn(imageArea(path)).filter((each) => {
     const status = orUndefined(() => statSync(each));
     return !(status?.size === 0 && (status.isFile() || status.isCharacterDevice()));

@@ -33,7 +33,7 @@ export class BootFileCheck {
     this.#deps = deps;
   }
 
-  faultsOf(node: ClusterNode, plan: BootPlan): HeadFault[] {
+  problemsOf(node: ClusterNode, plan: BootPlan): HeadFault[] {
     return [...this.#ofImage(node, plan), ...this.#ofLoader(node, plan)];
   }
 

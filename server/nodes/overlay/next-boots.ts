@@ -14,26 +14,26 @@ import type { NodeFiles } from "./node-files.ts";
 type Deps = FileCheckDeps & { nodeFiles: NodeFiles; bootPlans: BootPlans; oneTimeBoots: OneTimeBoots };
 
 /** Explains why a boot would fail. `message` can quote a template, so only `summary` may be shown to every role. */
-export type BootObstacle = HeadFault & { summary: string };
+export type NextBootProblem = HeadFault & { summary: string };
 
 /** The keys are node IDs. */
-export type BootObstacles = ReadonlyMap<number, BootObstacle>;
+export type NextBootProblems = ReadonlyMap<number, NextBootProblem>;
 
 /** Decides what keeps a node from booting. The list of problems, `reboot`, `why` and `doctor` all read its result. */
 export class NextBoots {
   readonly #deps: Deps;
-  readonly #known = new Map<number, BootObstacle>();
+  readonly #known = new Map<number, NextBootProblem>();
   /** A node is rendered once for each state of the inventory and the templates. */
   readonly #renderer = reconcile({
     inputs: () => [this.#deps.directory.revision(), this.#deps.nodeFiles.templateRevision()],
     run: async () => {
       const render = await this.#deps.nodeFiles.trialRenderer(this.#deps.directory);
-      const results = new Map<ClusterNode, BootObstacle | undefined>();
-      return (node: ClusterNode): BootObstacle | undefined => {
+      const results = new Map<ClusterNode, NextBootProblem | undefined>();
+      return (node: ClusterNode): NextBootProblem | undefined => {
         if (!results.has(node))
           results.set(
             node,
-            renderObstacle(node, () => render(node)),
+            renderProblem(node, () => render(node)),
           );
         return results.get(node);
       };
@@ -44,22 +44,22 @@ export class NextBoots {
     this.#deps = deps;
   }
 
-  /** Returns everything that the head lacks for a node's next boot, the first obstacle first. */
-  async obstaclesOf(node: ClusterNode): Promise<BootObstacle[]> {
+  /** Returns everything that the head lacks for a node's next boot, in the order of the boot's steps. */
+  async problemsOf(node: ClusterNode): Promise<NextBootProblem[]> {
     return (await this.#search())(node);
   }
 
-  /** Returns the first obstacle of each node that needs attention. An edit of a template can take half a second to be noticed. */
-  async obstacles(nodes: readonly ClusterNode[]): Promise<BootObstacles> {
+  /** Returns the first problem of each node that needs attention. An edit of a template can take half a second to be noticed. */
+  async problems(nodes: readonly ClusterNode[]): Promise<NextBootProblems> {
     const { oneTimeBoots, tracker } = this.#deps;
-    const obstaclesOf = await this.#search();
-    const found = new Map<number, BootObstacle>();
+    const problemsOf = await this.#search();
+    const found = new Map<number, NextBootProblem>();
     await mapInSlices(nodes, (node) => {
       this.#known.delete(node.id);
       if (oneTimeBoots.pending(node) !== undefined) return;
       // Nodes are often added before their image is built, so the choice of image matters only for a node that runs one.
       const runsImage = tracker.stateOf(node).phase === "up" && tracker.bootFactsOf(node).image !== undefined;
-      const obstacle = obstaclesOf(node).find(
+      const obstacle = problemsOf(node).find(
         ({ stops, severity }) => severity !== "notice" && (runsImage || stops !== "script"),
       );
       if (obstacle === undefined) return;
@@ -70,23 +70,23 @@ export class NextBoots {
   }
 
   /** Checks the nodes with the templates as they are at this moment. */
-  freshObstacles(nodes: readonly ClusterNode[]): Promise<BootObstacles> {
+  freshProblems(nodes: readonly ClusterNode[]): Promise<NextBootProblems> {
     this.#deps.nodeFiles.templateRevision({ isUrgent: true });
-    return this.obstacles(nodes);
+    return this.problems(nodes);
   }
 
   /** Returns the result of the node's latest check. */
-  lastObstacle(node: ClusterNode): BootObstacle | undefined {
+  lastProblem(node: ClusterNode): NextBootProblem | undefined {
     return this.#known.get(node.id);
   }
 
   /** @throws AppError("conflict") if one of the nodes would not come back from a reboot */
   async requireBootable(nodes: readonly ClusterNode[]): Promise<void> {
-    const obstacles = await this.freshObstacles(nodes);
+    const problems = await this.freshProblems(nodes);
     const { broken = [], others = [] } = Object.groupBy(nodes, ({ id }) =>
-      obstacles.has(id) ? "broken" : "others",
+      problems.has(id) ? "broken" : "others",
     );
-    const [first, ...more] = [...Map.groupBy(broken, ({ id }) => obstacles.get(id)?.summary ?? "")].map(
+    const [first, ...more] = [...Map.groupBy(broken, ({ id }) => problems.get(id)?.summary ?? "")].map(
       ([message, some]) => ({ path: [namesText(some.map(({ name }) => name))], message }),
     );
     if (first === undefined) return;
@@ -98,26 +98,26 @@ export class NextBoots {
     });
   }
 
-  async #search(): Promise<(node: ClusterNode) => BootObstacle[]> {
-    const overlayObstacle = await this.#renderer();
+  async #search(): Promise<(node: ClusterNode) => NextBootProblem[]> {
+    const overlayProblem = await this.#renderer();
     const planOf = this.#deps.bootPlans.planner();
     const files = new BootFileCheck(this.#deps);
     return (node) => {
       if (bootsLocally(node, this.#deps.directory)) return [];
       const ofFiles = files
-        .faultsOf(node, planOf(node))
+        .problemsOf(node, planOf(node))
         .map((fault) => ({ ...fault, summary: fault.message }));
-      return [...ofFiles, overlayObstacle(node) ?? []].flat();
+      return [...ofFiles, overlayProblem(node) ?? []].flat();
     };
   }
 }
 
-/** Returns the text with which `status`, `why` and rollouts report an obstacle. */
-export function obstacleText({ message }: BootObstacle): string {
+/** Returns the text with which `status`, `why` and rollouts report such a problem. */
+export function bootProblemText({ message }: NextBootProblem): string {
   return `its next boot would fail: ${message}`;
 }
 
-function renderObstacle({ name }: ClusterNode, render: () => void): BootObstacle | undefined {
+function renderProblem({ name }: ClusterNode, render: () => void): NextBootProblem | undefined {
   try {
     render();
     return undefined;

@@ -24,7 +24,7 @@ import type { OverlayFile } from "./files/overlay-file.ts";
 import {
   fileError,
   missingTemplate,
-  ownFileFaults,
+  ownFileErrors,
   ownFiles,
   renderOwnTemplate,
 } from "./files/custom-files.ts";
@@ -340,7 +340,7 @@ export class NodeFiles {
     return { ...scripts, ...(mexec && { mexec }) };
   }
 
-  /** What could not be made for some nodes of a proposed inventory, each fault once, with all nodes that have it. Packets are answered meanwhile. */
+  /** Renders the nodes of a proposed inventory, and returns each error once, with all nodes that have it. Packets are answered meanwhile. */
   async faults(nodes: readonly ClusterNode[], directory: Directory): Promise<readonly ValidationError[]> {
     const sampled = this.#ownOf(directory)?.sampled();
     /** The errors of the current node's templates. Finding the files that they belong to then renders nothing again. */
@@ -365,7 +365,7 @@ export class NodeFiles {
       // Reaching a limit takes about a second, so the first node that does ends the check.
       if (errors.values().some(exceedsBudget)) return;
       errors.clear();
-      for (const fault of this.#faultsOf(node, directory, validation)) {
+      for (const fault of this.#errorsOf(node, directory, validation)) {
         // Nodes with the same error share one entry.
         const key = similarityKey(fault);
         const known = found.get(key);
@@ -418,7 +418,7 @@ export class NodeFiles {
     return own === undefined ? [] : inSlices(dependentNodes(own, stored, proposed));
   }
 
-  #faultsOf(
+  #errorsOf(
     node: ClusterNode,
     directory: Directory,
     { templates, own: ownTemplates, common, sound }: Validation,
@@ -442,7 +442,7 @@ export class NodeFiles {
       return [];
     } catch (error) {
       if (!(error instanceof AppError)) throw error;
-      const own = ownFileFaults(input.settings, nodeView(input, common.faults(input.nodes)), ownTemplates);
+      const own = ownFileErrors(input.settings, nodeView(input, common.faults(input.nodes)), ownTemplates);
       if (own.length === 0)
         return errorMessages(error).map((message) => ({
           path: ["node", node.name],

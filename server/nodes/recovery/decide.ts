@@ -25,7 +25,7 @@ export type Facts = {
 };
 
 /** `leave`: the node is not the head's to recover. `hold`: it is, but a power request could do harm now. */
-export type Refusal = {
+export type PowerCycleRefusal = {
   kind: "leave" | "hold";
   reason: string;
   /** Set if the head holds back only because it cannot distinguish a failed node from a failed switch. */
@@ -33,9 +33,12 @@ export type Refusal = {
 };
 
 /** `queued`: the node waits for a later wave of power cycles. */
-export type Verdict = Refusal | { kind: "wait"; leftMs: number } | { kind: "give-up" | "inspect" | "queued" };
+export type Verdict =
+  | PowerCycleRefusal
+  | { kind: "wait"; leftMs: number }
+  | { kind: "give-up" | "inspect" | "queued" };
 
-export type Action = Refusal | { kind: "on" | "cycle" } | { kind: "fail"; error: string };
+export type Action = PowerCycleRefusal | { kind: "on" | "cycle" } | { kind: "fail"; error: string };
 
 /** Nodes that went away further apart are not counted together, so that old failures do not block recovery for good. */
 export const crowdMs = 3_600_000;
@@ -43,7 +46,10 @@ export const crowdMs = 3_600_000;
 /** A BMC may take this long to carry out the last request of a head that was killed. */
 const settleMs = 30_000;
 
-export const respondsOnNetwork: Refusal = { kind: "hold", reason: "the node still responds on the network" };
+export const respondsOnNetwork: PowerCycleRefusal = {
+  kind: "hold",
+  reason: "the node still responds on the network",
+};
 
 export function patienceMs({
   policy,
@@ -80,13 +86,13 @@ export function actionFor(facts: Facts, { state, error }: Pick<PowerResult, "sta
 }
 
 /** Returns a refusal if so many nodes are absent that they probably have a common cause. */
-export function crowdDoubt({ crowd, policy, wasReset }: Facts): Refusal | undefined {
+export function crowdDoubt({ crowd, policy, wasReset }: Facts): PowerCycleRefusal | undefined {
   if (wasReset || crowd <= policy.maxSilent) return undefined;
   return doubt(`more nodes are silent than recovery.maxSilent (${policy.maxSilent})`);
 }
 
 /** Returns a refusal if the node could be running behind a failed switch. */
-export function networkDoubt(facts: Facts): Refusal | undefined {
+export function networkDoubt(facts: Facts): PowerCycleRefusal | undefined {
   if (facts.wasReset) return undefined;
   if (facts.absence.isShared && !facts.absence.isStarting)
     return doubt("several nodes fell silent together, so a switch may have failed");
@@ -95,7 +101,7 @@ export function networkDoubt(facts: Facts): Refusal | undefined {
     : undefined;
 }
 
-function doubt(reason: string): Refusal {
+function doubt(reason: string): PowerCycleRefusal {
   return { kind: "hold", reason, isDoubt: true };
 }
 

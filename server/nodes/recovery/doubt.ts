@@ -1,5 +1,5 @@
 // These rules concern the nodes that may be running behind a failed switch, or may have lost their power.
-import { crowdDoubt, type Facts, networkDoubt, type Refusal, type Verdict } from "./decide.ts";
+import { crowdDoubt, type Facts, networkDoubt, type PowerCycleRefusal, type Verdict } from "./decide.ts";
 import { togetherMs } from "./records.ts";
 import { stallMs } from "./stalled-boots.ts";
 
@@ -7,7 +7,7 @@ import { stallMs } from "./stalled-boots.ts";
 export type Observation = {
   verdict?: Verdict;
   /** The refusal from the latest probe or inspection. */
-  found?: Refusal | undefined;
+  found?: PowerCycleRefusal | undefined;
   /** The result of the latest probe. */
   responds?: boolean;
 };

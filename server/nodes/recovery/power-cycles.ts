@@ -17,7 +17,7 @@ import {
   type Facts,
   neighbourCounts,
   patienceMs,
-  type Refusal,
+  type PowerCycleRefusal,
   respondsOnNetwork,
   type Verdict,
 } from "./decide.ts";
@@ -313,7 +313,7 @@ export class PowerCycles {
 
   async #request(
     watch: Watch,
-    action: Exclude<Action, Refusal>,
+    action: Exclude<Action, PowerCycleRefusal>,
     { attempts, policy }: Facts,
     signal: AbortSignal,
   ): Promise<void> {
@@ -344,7 +344,7 @@ export class PowerCycles {
     this.#tasks.add(task);
   }
 
-  #refuse(watch: Watch, refusal: Refusal): void {
+  #refuse(watch: Watch, refusal: PowerCycleRefusal): void {
     watch.found = refusal;
     watch.quietSinceMs = this.#deps.history.nowMs;
   }

@@ -56,7 +56,7 @@ export class FastRebootUseCases {
     const subject = tracker.subjectOf(node);
     if (order.fast !== true || order.fallback !== undefined || subject === undefined)
       return { kind: "firmware" };
-    const reason = obstacle ?? this.#obstacleOf(node, order);
+    const reason = obstacle ?? this.#refusalOf(node, order);
     const boot = reason === undefined ? bootScripts.beginKexec(node, subject.mac, architecture) : undefined;
     if (boot === undefined || boot.kind === "refused") {
       await this.#fallBack(node, reason ?? boot?.reason ?? "");
@@ -154,7 +154,7 @@ export class FastRebootUseCases {
     );
   }
 
-  #obstacleOf(node: ClusterNode, order: Order): string | undefined {
+  #refusalOf(node: ClusterNode, order: Order): string | undefined {
     const { tracker, wipeOrders } = this.#deps;
     if (order.kexec === undefined && !["up", "lost"].includes(tracker.stateOf(node).phase))
       return "it has not finished its current boot";

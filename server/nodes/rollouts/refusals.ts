@@ -6,7 +6,7 @@ import type { RolloutFailure } from "../../state/model/responses/rollouts.ts";
 import type { WaveNode } from "../../state/model/rollout.ts";
 import type { ServiceNodes } from "../../state/model/service-availability.ts";
 import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
-import { type NextBoots, obstacleText } from "../overlay/next-boots.ts";
+import { type NextBoots, bootProblemText } from "../overlay/next-boots.ts";
 import { serviceThatNeeds } from "./waves.ts";
 
 export type RefusalDeps = {
@@ -17,22 +17,22 @@ export type RefusalDeps = {
   frontend: { serviceNodes: () => ServiceNodes[] };
 };
 
-export type Refusal = Omit<RolloutFailure, "why" | "rollback">;
+export type WaveRefusal = Omit<RolloutFailure, "why" | "rollback">;
 
 /** Checks the nodes of a wave that have not rebooted yet. They can wait hours for their jobs, so this is repeated. */
 export async function refusalInWave(
   wave: readonly WaveNode[],
   deps: RefusalDeps,
-): Promise<Refusal | undefined> {
+): Promise<WaveRefusal | undefined> {
   const { directory, tracker, jobRules, nextBoots, frontend } = deps;
   const waiting = wave.flatMap(({ id, bootId }) => {
     const node = directory.byId(id);
     return node !== undefined && tracker.stateOf(node).bootId === bootId ? node : [];
   });
-  const obstacles = await nextBoots.freshObstacles(waiting);
+  const problems = await nextBoots.freshProblems(waiting);
   for (const { id, name } of waiting) {
-    const obstacle = obstacles.get(id);
-    if (obstacle !== undefined) return { node: name, reason: obstacleText(obstacle), cannotBoot: true };
+    const obstacle = problems.get(id);
+    if (obstacle !== undefined) return { node: name, reason: bootProblemText(obstacle), cannotBoot: true };
   }
   const couldReturn = (node: ClusterNode): boolean =>
     tracker.stateOf(node).phase === "up" && jobRules.of(node.id).drained === undefined;
@@ -42,7 +42,7 @@ export async function refusalInWave(
 export function lastWorkingNode(
   nodes: readonly ClusterNode[],
   services: readonly ServiceNodes[],
-): Refusal | undefined {
+): WaveRefusal | undefined {
   for (const { id, name } of nodes) {
     const neededBy = serviceThatNeeds(id, services)?.name;
     if (neededBy !== undefined)

@@ -20,7 +20,7 @@ import type { Author } from "../../state/store/history-store.ts";
 import type { RolloutStore } from "../../state/store/rollout-store.ts";
 import type { RunningNodeWatch } from "../trust/running-nodes.ts";
 import { type HealthDeps, NodeHealth } from "./node-health.ts";
-import { lastWorkingNode, type Refusal, type RefusalDeps, refusalInWave } from "./refusals.ts";
+import { lastWorkingNode, type WaveRefusal, type RefusalDeps, refusalInWave } from "./refusals.ts";
 import { rollbackAdvice, type RollbackDeps } from "./rollback-advice.ts";
 import { describeWaves } from "./waves.ts";
 
@@ -254,7 +254,7 @@ export class RolloutUseCases {
     await this.#end({ ...rollout, state: "failed", failure: { node: node.name, reason, why, rollback } });
   }
 
-  async #refuse(rollout: Rollout, refusal: Refusal): Promise<void> {
+  async #refuse(rollout: Rollout, refusal: WaveRefusal): Promise<void> {
     await this.#changeRules(rollout, { kind: "cancel-reboot" });
     const why = await this.#others.diagnose.why(refusal.node);
     await this.#end({ ...rollout, state: "failed", failure: { ...refusal, why, rollback: [] } });

@@ -241,9 +241,9 @@ export class RotationUseCases {
 }
 
 function refuseObstacles(secret: RotatedSecret, behind: readonly NodesBehind[]): void {
-  const obstacles = behind.filter(({ reason }) => reason === "reboot-needed");
-  if (obstacles.length === 0) return;
-  const lines = obstacles.map(({ nodes, message }) => `${namesText(nodes)}: ${message}`);
+  const needingReboot = behind.filter(({ reason }) => reason === "reboot-needed");
+  if (needingReboot.length === 0) return;
+  const lines = needingReboot.map(({ nodes, message }) => `${namesText(nodes)}: ${message}`);
   throw new AppError("conflict", `cannot replace ${secretNames[secret]} on ${lines.join("; ")}`, {
     hint: "force the rotation, and reboot these nodes afterwards",
   });

@@ -4,7 +4,7 @@ import type { HeadExport } from "../model/mounts.ts";
 import type { Explanation } from "../model/explanation.ts";
 
 /** Returns why this machine cannot export a configured directory, and how to fix that. */
-export function exportObstacle({
+export function exportProblem({
   path,
   mountPoint,
 }: Pick<HeadExport, "path" | "mountPoint">): Required<Explanation> | undefined {
@@ -27,7 +27,7 @@ export function exportObstacle({
 /** @throws AppError("invalid") if this machine cannot export one of the configured directories */
 export function checkExportedDirectories({ exports }: { exports: readonly HeadExport[] }): void {
   const faults = exports.flatMap((each) => {
-    const obstacle = each.source === undefined ? exportObstacle(each) : undefined;
+    const obstacle = each.source === undefined ? exportProblem(each) : undefined;
     return obstacle === undefined
       ? []
       : [{ path: ["exports"], message: `${obstacle.message}; ${obstacle.hint}` }];

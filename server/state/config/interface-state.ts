@@ -1,5 +1,5 @@
 import type { InterfaceConfig } from "./config.ts";
-import { addressCommand, type MachineNetwork, machineFaults } from "./machine.ts";
+import { addressCommand, type MachineNetwork, machineErrors } from "./machine.ts";
 import type { Explanation } from "../model/explanation.ts";
 
 /** What is wrong with the head's interface. */
@@ -28,7 +28,7 @@ export function interfaceState(config: InterfaceConfig, machine: MachineNetwork)
 
 function problemOf(config: InterfaceConfig, machine: MachineNetwork): InterfaceProblem | undefined {
   const name = config.interface;
-  const faults = machineFaults(config, machine);
+  const faults = machineErrors(config, machine);
   const [fault] = faults;
   const mismatch = { message: fault?.message ?? "", hint: addressCommand(config, faults) };
   const key = fault?.path[0];

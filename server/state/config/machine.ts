@@ -66,7 +66,7 @@ export function readMachineNetwork(): MachineNetwork {
 }
 
 /** Returns the mismatches between a configuration and this machine's interfaces and addresses. */
-export function machineFaults(config: InterfaceConfig, machine: MachineNetwork): ValidationError[] {
+export function machineErrors(config: InterfaceConfig, machine: MachineNetwork): ValidationError[] {
   const named = config.interface;
   if (!machine.exists(named)) {
     const known = Object.keys(machine.interfaces).filter((name) => name !== "lo");
@@ -100,10 +100,10 @@ export function machineFaults(config: InterfaceConfig, machine: MachineNetwork):
       },
     ];
   }
-  return ipv6Faults(config, machine);
+  return ipv6Errors(config, machine);
 }
 
-function ipv6Faults(
+function ipv6Errors(
   { file, interface: named, ipv6 }: InterfaceConfig,
   machine: MachineNetwork,
 ): ValidationError[] {
@@ -129,7 +129,7 @@ export function addressCommand(config: InterfaceConfig, faults: readonly Validat
 
 /** @throws AppError("invalid") if the configuration does not match this machine's interfaces */
 export function checkMachine(config: InterfaceConfig, machine: MachineNetwork): void {
-  const faults = machineFaults(config, machine);
+  const faults = machineErrors(config, machine);
   if (faults.length === 0) return;
   const hint = addressCommand(config, faults);
   throw new AppError("invalid", `${config.file} does not match the network configuration of this machine`, {

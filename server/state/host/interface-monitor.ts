@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { isDeepStrictEqual } from "node:util";
 import type { Config } from "../config/config.ts";
 import { type InterfaceProblem, type InterfaceState, interfaceState } from "../config/interface-state.ts";
-import { checkMachine, machineFaults, type MachineNetwork, readMachineNetwork } from "../config/machine.ts";
+import { checkMachine, machineErrors, type MachineNetwork, readMachineNetwork } from "../config/machine.ts";
 import { RepeatedWork } from "../../base/lib/repeated-work.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { Mac } from "../../base/lib/mac.ts";
@@ -81,7 +81,7 @@ export class InterfaceMonitor extends EventTarget {
    * @throws AppError("invalid") after `timeoutMs`, or the reason of `signal`
    */
   async configured(timeoutMs: number, signal: AbortSignal): Promise<void> {
-    const matches = (): boolean => machineFaults(this.#config, this.#network).length === 0;
+    const matches = (): boolean => machineErrors(this.#config, this.#network).length === 0;
     if (matches()) return;
     const { interface: name } = this.#config;
     this.#log.warn({ ...this.problem }, `waiting up to ${timeoutMs / 1000} s for interface ${name}`);

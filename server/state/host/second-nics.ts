@@ -29,7 +29,7 @@ export function secondNicsComponent(config: Head, link: { network: MachineNetwor
   async function check(): Promise<void> {
     const found: HeadProblem[] = [];
     for (const nic of await replyingNics(config, link.network)) {
-      const obstacle = (await routeObstacle(config)) ?? restrictArp(nic);
+      const obstacle = (await routeProblem(config)) ?? restrictArp(nic);
       if (obstacle === undefined) {
         log.info({ nic }, "another NIC is on the nodes' switch; set its arp_ignore and arp_announce");
         // Nodes and routers may have cached the other NIC's MAC address.
@@ -81,7 +81,7 @@ async function replyingNics(config: Head, { macs, flags, links = {} }: MachineNe
 }
 
 /** With a strict reverse path filter and a route through another NIC, no interface would be left to reply for the address. */
-async function routeObstacle({ interface: device, subnet }: Head): Promise<string | undefined> {
+async function routeProblem({ interface: device, subnet }: Head): Promise<string | undefined> {
   if (effectiveSetting(device, "rp_filter") !== 1) return undefined;
   const { stdout } = await execa("ip", ["-json", "route", "show", "exact", formatSubnet(subnet)]);
   const [{ dev = device } = {}] = JSON.parse(stdout) as { dev?: string }[];

@@ -14,7 +14,7 @@ export type Described = {
   /** What a plan is of: another text makes another plan. */
   text: string;
   siteFiles?: WantedFiles | undefined;
-  /** `check` rejects with AppError("invalid") and every fault at its place, when there are any, of the text or of those found. */
+  /** `check` rejects with AppError("invalid") and every error at its place, when there are any, of the text or of those found. */
   read: () => Promise<ReadDescription>;
 };
 

@@ -9,7 +9,7 @@ export type ComponentReport = Pick<ComponentStatus, "detail"> &
 /** `detail` names this many problems. */
 const maxInDetail = 5;
 
-/** Returns the report of a component that runs. `notes` are findings that need no action. */
+/** Returns the report of a component that runs. `notes` are remarks that need no action. */
 export function reportOf(
   summary: string,
   problems: readonly HeadProblem[],

@@ -15,7 +15,7 @@ import {
 } from "../model/site-files.ts";
 
 /** Returns the entries that cannot be part of a site's directory. Without them, the files can be written below any directory. */
-export function pathFaults(files: SiteFiles): ValidationError[] {
+export function pathErrors(files: SiteFiles): ValidationError[] {
   return [...files.values()].flatMap((entry) => {
     const message = pathError(entry, files);
     return message === undefined ? [] : [{ source: entry.path, path: [], message }];
@@ -45,7 +45,7 @@ function pathError({ path, base64, link }: SiteEntry, files: SiteFiles): string 
 
 /** Writes entries below an empty directory. */
 export function writeEntries(directory: string, entries: readonly SiteEntry[]): void {
-  const faults = pathFaults(siteFilesOf(entries));
+  const faults = pathErrors(siteFilesOf(entries));
   if (faults.length > 0) throw new AppError("invalid", "cannot write the site's files", { faults });
   for (const entry of siteFilesOf(entries).values()) {
     const place = join(directory, entry.path);

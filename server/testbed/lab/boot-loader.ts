@@ -21,7 +21,7 @@ export function portsToBoot({ ports, bootPorts }: Pick<Booting, "ports" | "bootP
 }
 
 /** Returns a validation error for each boot NIC that the firmware cannot use. */
-export function bootFaults(machine: Booting): ValidationError[] {
+export function bootErrors(machine: Booting): ValidationError[] {
   const known = new Set(machine.ports.map((port) => portName(port)));
   const unknown = machine.bootPorts.filter((name) => !known.has(name));
   const cards = portsToBoot(machine).filter(({ model }) => model === "tulip");
@@ -53,7 +53,7 @@ export function bootFaults(machine: Booting): ValidationError[] {
 
 /** @throws AppError("invalid") with every validation error */
 export function checkBootPorts(name: string, machine: Booting): void {
-  const faults = bootFaults(machine);
+  const faults = bootErrors(machine);
   if (faults.length > 0)
     throw new AppError("invalid", `${name} cannot boot from the specified NICs`, { faults });
 }

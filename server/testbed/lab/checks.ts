@@ -77,7 +77,7 @@ const qemuPackages: Readonly<Record<ImageArchitecture, string>> = {
 };
 
 /** Returns every unmet requirement for creating the lab. */
-export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
+export function labErrors(needs: LabNeeds, has: LabHost): ValidationError[] {
   const memoryMiB = needs.machines.map((machine) => machine.memoryMiB);
   const hasPair = needs.heads === 2;
   const needed = neededMiB(memoryMiB) + (hasPair ? pairMiB : 0);
@@ -89,7 +89,7 @@ export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
       .filter(({ name }) => has.findProgram(name) === undefined)
       .map(({ name, debianPackage }) => notInstalled(name, debianPackage, true)),
     ...(hasPair && has.findProgram("etcd") === undefined ? [notInstalled("etcd", "etcd-server", false)] : []),
-    ...emulatorFaults(needs.machines, has),
+    ...emulatorErrors(needs.machines, has),
     ...(has.exists("/dev/net/tun")
       ? []
       : [
@@ -110,8 +110,8 @@ export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
   ];
 }
 
-/** Returns a fault for each emulator and firmware file that the machines need and the host lacks. */
-export function emulatorFaults(machines: readonly LabHardware[], has: LabHost): ValidationError[] {
+/** Returns an error for each emulator and firmware file that the machines need and the host lacks. */
+export function emulatorErrors(machines: readonly LabHardware[], has: LabHost): ValidationError[] {
   const lacksTpm = machines.some(({ tpm }) => tpm === true) && has.findProgram("swtpm") === undefined;
   const faults = architecturesOf(machines).flatMap((architecture) => {
     const own = machines.filter((machine) => machine.architecture === architecture);
@@ -141,7 +141,7 @@ function notInstalled(thing: string, debianPackage: string, isInSetup: boolean):
   return { path: [thing], message: `not found; try: ${installHint(debianPackage)}${setup}` };
 }
 
-/** Returns a fault for each architecture of the machines that the image lacks. */
+/** Returns an error for each architecture of the machines that the image lacks. */
 export function imageFaults(needs: LabNeeds): ValidationError[] {
   const { image, imageStore, findImage, machines } = needs;
   const exists = findImage(imageStore, image) !== undefined;
@@ -164,6 +164,6 @@ function buildCommand({ image, imageStore }: LabNeeds, architecture = hostArchit
 
 /** @throws AppError("environment") with every unmet requirement */
 export function checkLab(needs: LabNeeds, has: LabHost): void {
-  const faults = labFaults(needs, has);
+  const faults = labErrors(needs, has);
   if (faults.length > 0) throw new AppError("environment", "cannot create a lab on this machine", { faults });
 }

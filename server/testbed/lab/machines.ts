@@ -4,7 +4,7 @@ import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import { isNodeName } from "../../state/model/node.ts";
 import { labNetwork, machineIp, machineName, maxMachines } from "./addresses.ts";
 import { checkBootPorts } from "./boot-loader.ts";
-import { emulatorFaults, imageFaults, type LabNeeds, readLabHost } from "./checks.ts";
+import { emulatorErrors, imageFaults, type LabNeeds, readLabHost } from "./checks.ts";
 import { firmwaresOf } from "./firmware.ts";
 import { makeDisks } from "./disk-images.ts";
 import type { ConnectHead, LabHead } from "./head.ts";
@@ -97,7 +97,7 @@ export async function labAdd(
       hint: "create the lab with --bmc",
     });
   const faults = [
-    ...emulatorFaults([machine], readLabHost(context.searchPath)),
+    ...emulatorErrors([machine], readLabHost(context.searchPath)),
     // An unregistered machine may be given any image later.
     ...(wanted.register
       ? imageFaults({ machines: [machine], image, imageStore, findImage: context.findImage })

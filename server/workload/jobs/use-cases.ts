@@ -121,7 +121,7 @@ export class JobRuleUseCases {
         const { phase, bootId } = deps.tracker.stateOf(node);
         const fallback = deps.jobRules.fallbackOf(node.id);
         const isWaiting = phase === "up" && deps.jobRules.of(node.id).rebooting !== undefined;
-        const obstacle = isWaiting ? deps.nextBoots.lastObstacle(node)?.summary : undefined;
+        const obstacle = isWaiting ? deps.nextBoots.lastProblem(node)?.summary : undefined;
         const ownSystem = possibleOwnSystemOf(deps, node);
         return {
           name: node.name,

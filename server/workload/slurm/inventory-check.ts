@@ -105,14 +105,14 @@ export function checkJoining(
 ): void {
   const hint = "choose another name, or give the node the setting slurm.enabled=false";
   const reserved = [...names].find(isDefaultsName);
-  if (reserved !== undefined) throw new AppError("conflict", reservedNameProblem(reserved), { hint });
+  if (reserved !== undefined) throw new AppError("conflict", reservedNameError(reserved), { hint });
   const taken = namedInSite(cluster, conf.text, names, ["nodename", "nodeset"]);
   if (taken === undefined) return;
   const message = `${conf.name} already defines ${taken} with NodeName or NodeSet, so the Slurm controller would not start`;
   throw new AppError("conflict", message, { hint: `remove that line, ${hint}` });
 }
 
-export function reservedNameProblem(name: string): string {
+export function reservedNameError(name: string): string {
   return `the node ${name} cannot be a Slurm node, because Slurm reserves that name`;
 }
 

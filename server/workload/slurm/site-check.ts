@@ -7,7 +7,7 @@ import { bytesOf, kindOf, type SiteFiles } from "../../state/model/site-files.ts
 import { slurmdbdConf } from "./accounting/slurmdbd.ts";
 import { syntaxError } from "./client.ts";
 import type { SlurmCluster } from "./cluster.ts";
-import { lineFaults, logicalLines, nameFaults, pluginFaults } from "./conf-faults.ts";
+import { lineErrors, logicalLines, nameErrors, pluginErrors } from "./conf-errors.ts";
 import { findPinned, headImages } from "./pinned-images.ts";
 import { checkStoredFiles } from "./site.ts";
 import { reservedKeysIn, slurmConf } from "./slurm-conf.ts";
@@ -16,18 +16,18 @@ import { joinedGroups } from "../../state/model/lineage.ts";
 type Deps = { cluster: SlurmCluster; catalog: ImageCatalog };
 
 /** Returns the errors in Slurm's files that can be found without Slurm and without a head. */
-export function slurmFileFaults(files: SiteFiles): ValidationError[] {
+export function slurmFileErrors(files: SiteFiles): ValidationError[] {
   const readSiteFile = (path: string): string => bytesOf(files.get(path) ?? { path }).toString();
   const layout = errorOf(() =>
     checkStoredFiles([...files.values()].filter(({ path }) => kindOf(path) === "slurm")),
   );
   return [
     ...(layout === undefined ? [] : [{ path: ["Slurm's files"], message: layout }]),
-    ...lineFaults("slurm.conf", readSiteFile("slurm.conf"), (line) => {
+    ...lineErrors("slurm.conf", readSiteFile("slurm.conf"), (line) => {
       const reserved = reservedKeysIn(line);
       return reserved.length === 0 ? undefined : `${reserved.join(", ")} cannot be set`;
     }),
-    ...lineFaults("slurmdbd.conf", readSiteFile("slurmdbd.conf"), (line) =>
+    ...lineErrors("slurmdbd.conf", readSiteFile("slurmdbd.conf"), (line) =>
       errorOf(() => slurmdbdConf(line)),
     ),
   ];
@@ -53,7 +53,7 @@ export async function checkSlurmSite(
   const members = proposed.nodes().filter((node) => cluster.roleOf(node, proposed) === "compute");
   // Before Slurm is enabled, any node may become a member.
   const candidates = members.length > 0 ? members : proposed.nodes();
-  const names = nameFaults(
+  const names = nameErrors(
     site.conf,
     candidates.map(({ name }) => name),
     members.map(({ name }) => name),
@@ -77,7 +77,7 @@ export async function checkSlurmSite(
       error?.replace(/^Parse error in file .*/, "expected Key=Value"),
     ),
   );
-  return { faults: [...faults, ...pluginFaults(site.conf, [image, ...ofNodes])], warnings };
+  return { faults: [...faults, ...pluginErrors(site.conf, [image, ...ofNodes])], warnings };
 }
 
 /** Finds the line by bisection, because many of Slurm's errors have none. */

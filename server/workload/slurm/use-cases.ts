@@ -25,7 +25,7 @@ import { isDefaultsName } from "./conf-syntax.ts";
 import { checkOptions, plannedImages } from "./enable-plan.ts";
 import { checkExternal } from "./external/checks.ts";
 import { inspectImages, versionProblems } from "./images.ts";
-import { checkDirectories, checkJoining, reservedNameProblem } from "./inventory-check.ts";
+import { checkDirectories, checkJoining, reservedNameError } from "./inventory-check.ts";
 import { newMungeKey } from "./munge-key.ts";
 import { nodeStates, type SlurmNodeDetails, unfinishedJobs } from "./queries.ts";
 import type { Author } from "../../state/store/history-store.ts";
@@ -224,7 +224,7 @@ export class SlurmUseCases {
         ...directory
           .nodes()
           .filter((node) => isDefaultsName(node.name) && slurm.roleOf(node) === "compute")
-          .map(({ name }) => `${reservedNameProblem(name)}; rename it`),
+          .map(({ name }) => `${reservedNameError(name)}; rename it`),
         ...incomplete.map(
           ({ reference, architecture, missingPackages }) =>
             `the image ${reference} (${architecture}) lacks the packages ${missingPackages.join(", ")}`,

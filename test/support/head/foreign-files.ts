@@ -178,10 +178,10 @@ export async function liveAmongForeignFiles(
   const init = `init --interface ${rack.head.device} --pool 10.77.0.200-10.77.0.250 --without dns,nat,ntp --nfs-backend ganesha ${flags.join(" ")}`;
   assertNames(await run(1, init), blockInit);
   site.moveAway(...blockInit);
-  const obstacles = [...blockSlurm, "srv/nfs/ganesha.conf", "run/agent.sock", "run/native"];
-  assertNames(await run(0, init), obstacles);
+  const foreignFiles = [...blockSlurm, "srv/nfs/ganesha.conf", "run/agent.sock", "run/native"];
+  assertNames(await run(0, init), foreignFiles);
   fs.appendFileSync(head.config, `templates: ${at("templates")}\nslurmDirectory: ${at("queues")}\n`);
-  assertNames(await run(1, "doctor"), obstacles);
+  assertNames(await run(1, "doctor"), foreignFiles);
   await assert.rejects(head.start(), /in the way: \S+\/srv\/nfs\/ganesha\.conf/);
   site.check("a refused start");
   site.moveAway("srv/nfs/ganesha.conf");

@@ -282,7 +282,7 @@ export async function openBootRack(
       addresses,
       registry,
       liveUpdates: { reported: async () => undefined },
-      nextBoots: { obstacles: async () => new Map() },
+      nextBoots: { problems: async () => new Map() },
       frontend: { connectionsOf: () => undefined },
       slurm: { jobsOn: () => undefined, holdOn: () => undefined },
       nodeChecks: { reported: () => [], heard: () => undefined },

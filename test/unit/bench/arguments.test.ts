@@ -47,7 +47,7 @@ test("the images of the takeover suite can be chosen", () => {
   assert.deepEqual(parseArguments(["--images=plan9"]), { kind: "faults", faults: ["unknown image plan9"] });
 });
 
-test("every fault is told at once", () => {
+test("every error is told at once", () => {
   assert.deepEqual(parseArguments(["--fast", "--only", "dhcp,ftp"]), {
     kind: "faults",
     faults: ["unknown option --fast", "unknown suite ftp"],

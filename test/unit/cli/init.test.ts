@@ -101,7 +101,7 @@ describe("values of init", () => {
       },
     );
   });
-  it("faults name the flag to change", () => {
+  it("errors name the flag to change", () => {
     for (const [place, flag] of [
       ["/etc/p.yaml:3: pool", "--pool"],
       ["/etc/p.yaml:9: ports.http", "--http-port"],

@@ -64,7 +64,7 @@ test("as many as memory carries of both kinds, or those that are named; who is l
   assert.throws(() => plan(cabinet, { nodes: "n099" }), AppError);
 });
 
-test("a file with faults is refused with all of them, before anything is made", () => {
+test("a file with errors is refused with all of them, before anything is made", () => {
   const wrong = `version: 1\nnodes:\n  n001: { macs: [nonsense], color: blue }\n`;
   assert.throws(
     () => plan(wrong),

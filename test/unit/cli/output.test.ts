@@ -185,8 +185,8 @@ describe("progress", () => {
 });
 
 describe("errors", () => {
-  it("are told with every fault, a drawing as it is, and the hint", () => {
-    const error = new AppError("invalid", "2 faults", {
+  it("are told with every error, a drawing as it is, and the hint", () => {
+    const error = new AppError("invalid", "2 errors", {
       faults: [
         { path: ["--ip"], message: "taken" },
         { path: ["range"], message: "n[\n  ^" },
@@ -196,7 +196,7 @@ describe("errors", () => {
     });
     assert.equal(
       describeError(error),
-      "provision: 2 faults\n  --ip: taken\n    n[\n      ^\n  n001: the end of its log:\n      one\n      two\ntry: provision help ranges",
+      "provision: 2 errors\n  --ip: taken\n    n[\n      ^\n  n001: the end of its log:\n      one\n      two\ntry: provision help ranges",
     );
     assert.equal(exitStatusOfError(error), 2);
   });

@@ -93,7 +93,7 @@ test("one apply changes a variable, its template, slurm.conf and an image, and o
   assert.match(await build(), /nothing to build/);
 });
 
-test("each fault is reported with its file and line, and nothing changes", async (t) => {
+test("each error is reported with its file and line, and nothing changes", async (t) => {
   const { site, run, refusal, inEffect, withCore } = scene(t);
   await run("apply", site);
   const all = await refusal(

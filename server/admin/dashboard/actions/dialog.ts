@@ -9,7 +9,7 @@ import type { Outcome } from "../../../state/model/operation.ts";
 import { isEntryLine, markedLines, shortened } from "../../../state/model/plan-text.ts";
 import type { UseCases } from "../../use-cases/use-cases.ts";
 import { filterNodes, inState } from "../node-filter.ts";
-import { problemView } from "../problem-view.ts";
+import { errorView } from "../error-view.ts";
 import { countText, type Values } from "../text.ts";
 import type { Action, ActionContext } from "./action.ts";
 
@@ -41,7 +41,7 @@ export async function runStep(step: Step, given: Request): Promise<Reply> {
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
     const reply = hasForm && step !== "open" ? await formReply(request) : resultReply(request, undefined);
-    return { ...reply, data: { ...reply.data, problem: problemView(error) }, error };
+    return { ...reply, data: { ...reply.data, problem: errorView(error) }, error };
   }
 }
 
@@ -56,7 +56,7 @@ async function apply(request: Request): Promise<Reply> {
   if (planned !== undefined && !wasInline && values("plan") !== digestOf(planned)) {
     const error = new AppError("conflict", "the plan has changed, so nothing was applied; review it again");
     const reply = planReply(request, planned);
-    return { ...reply, data: { ...reply.data, problem: problemView(error) }, error };
+    return { ...reply, data: { ...reply.data, problem: errorView(error) }, error };
   }
   const outcome = await action.run(values, { useCases, author, signal, dryRun: false, hash: planned?.hash });
   if (outcome.failed.length > 0) return resultReply(request, outcome);

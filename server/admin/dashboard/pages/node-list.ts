@@ -4,7 +4,7 @@ import { inSlices, pollSockets, sortInSteps } from "../../../base/lib/steps.ts";
 import { rackStates } from "../../../state/problems/node-condition.ts";
 import type { RackNode } from "../../use-cases/rack.ts";
 import { filterNodes, inState, issuesOf } from "../node-filter.ts";
-import { problemView } from "../problem-view.ts";
+import { errorView } from "../error-view.ts";
 import { pathWith, type Values } from "../text.ts";
 import { discovered } from "./discovered.ts";
 import { stateShares } from "./overview.ts";
@@ -37,7 +37,7 @@ export const nodeListPage: Page = {
     let problem: object | undefined;
     const matching = await filterNodes(snapshot.nodes, values, useCases.selection).catch((error: unknown) => {
       if (!(error instanceof AppError)) throw error;
-      problem = problemView(error);
+      problem = errorView(error);
       return [];
     });
     const data = {

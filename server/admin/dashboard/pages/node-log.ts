@@ -4,7 +4,7 @@ import { clipped } from "../../../base/lib/limits.ts";
 import { hasRole } from "../../../state/model/access.ts";
 import { priorityNames } from "../../../state/model/node-log.ts";
 import type { LogEntryResponse } from "../../../state/model/responses/logs.ts";
-import { problemView } from "../problem-view.ts";
+import { errorView } from "../error-view.ts";
 import type { PageRequest } from "./page.ts";
 
 const maxEntries = 100;
@@ -18,7 +18,7 @@ export async function nodeLog(name: string, { useCases, caller }: PageRequest): 
     return { entries: entries.toReversed().map(entryRow) };
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
-    return { reason: problemView(error) };
+    return { reason: errorView(error) };
   }
 }
 

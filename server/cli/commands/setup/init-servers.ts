@@ -1,5 +1,5 @@
 import type { Config } from "../../../state/config/config.ts";
-import { type ServerName, serverNames, reasonToStayOff } from "../../../admin/doctor/server-obstacles.ts";
+import { type ServerName, serverNames, reasonToStayOff } from "../../../admin/doctor/server-problems.ts";
 import { newHeadValues } from "../../../state/config/template.ts";
 
 export type ServerChoice = {

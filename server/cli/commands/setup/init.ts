@@ -9,7 +9,7 @@ import { loadUsableConfig, markInitialized, parseConfig } from "../../../state/c
 import { checkMachine, readMachineNetwork } from "../../../state/config/machine.ts";
 import { type ConfigValues, newHeadValues, renderConfigFile } from "../../../state/config/template.ts";
 import type { Config } from "../../../state/config/config.ts";
-import { serverNames } from "../../../admin/doctor/server-obstacles.ts";
+import { serverNames } from "../../../admin/doctor/server-problems.ts";
 import { AppError, errorLocation, orUndefined } from "../../../base/lib/errors.ts";
 import { loaderImage } from "../../../state/model/arch.ts";
 import { replaceFile } from "../../../base/os/files.ts";
@@ -254,7 +254,7 @@ async function choose(run: Run<Options>, found: readonly Proposal[]): Promise<Pr
   throw usageError("", "cancelled; nothing was written", lines[0]);
 }
 
-/** Faults name the flag to change, since the file is not there yet. */
+/** The errors name the flag to change, since the file is not there yet. */
 function check(content: string, file: string): Config {
   try {
     const config = parseConfig(content, file);

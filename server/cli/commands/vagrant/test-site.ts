@@ -33,10 +33,10 @@ export async function readTestSite(argument: string): Promise<TestSite> {
   const file = isDirectory ? join(argument, "cluster.yaml") : argument;
   const text = await readTextFile(file);
   const { sources, faults } = await readSources(text, file);
-  const { description, faults: parseFaults } = readCluster(text, file, sources);
+  const { description, faults: parseErrors } = readCluster(text, file, sources);
   checkFaults(
     file,
-    [...faults, ...parseFaults].filter(({ reason }) => reason?.code !== contentUnavailable.code),
+    [...faults, ...parseErrors].filter(({ reason }) => reason?.code !== contentUnavailable.code),
   );
   const warnings: string[] = [];
   const warn = (message: string): void => void warnings.push(message);
@@ -62,7 +62,7 @@ export async function readTestSite(argument: string): Promise<TestSite> {
     definitions: join(directory ?? "", "images.d"),
     description,
     isDirectory,
-    unavailable: parseFaults.map(({ path }) => path),
+    unavailable: parseErrors.map(({ path }) => path),
   };
   if (directory === undefined) return site;
   const used = new Set([...names, ...sources.map(({ from }) => normalize(from).split("/")[0])]);

@@ -43,7 +43,7 @@ export function systemdOf(tree: Tree): string | undefined {
 }
 
 /** Returns everything that would keep a node from booting a tree that `definition` prepares. */
-export function treeProblems(
+export function treeErrors(
   tree: Tree,
   { dracut }: Pick<ImageDefinition, "dracut">,
   architecture: ImageArchitecture,
@@ -91,13 +91,13 @@ export function checkStoredKernel(image: ImageVersion): void {
   if (tree.has(commonInitrdPlace)) checkBootFiles(tree, image.architecture, referenceOf(image));
 }
 
-/** @throws AppError "invalid" with all of `treeProblems` */
+/** @throws AppError "invalid" with all of `treeErrors` */
 export function checkTree(
   tree: Tree,
   definition: Pick<ImageDefinition, "dracut">,
   architecture: ImageArchitecture,
 ): void {
-  const faults = treeProblems(tree, definition, architecture);
+  const faults = treeErrors(tree, definition, architecture);
   if (faults.length === 0) return;
   const system = distributionOf(tree).name;
   throw new AppError("invalid", `a node cannot boot this root file system (operating system: ${system})`, {

@@ -1,5 +1,5 @@
 import { unescape } from "node:querystring";
-import { machineFaultHint } from "../failure.ts";
+import { machineProblemHint } from "../failure.ts";
 import type { PlacedMirror } from "./mirror-files.ts";
 
 /** `cause` is a sentence that names the mirror. */
@@ -50,7 +50,7 @@ export function mirrorFailure(
   lines: readonly string[],
   used: readonly PlacedMirror[],
 ): MirrorFailure | undefined {
-  if (machineFaultHint(lines) !== undefined) return undefined;
+  if (machineProblemHint(lines) !== undefined) return undefined;
   // apt shortens file:/// to file:/, and decodes the path. A guessed mirror is last, because its URL can be the same as another.
   const mirrorIn = (line: string): PlacedMirror | undefined =>
     used.find(({ url, location }) =>

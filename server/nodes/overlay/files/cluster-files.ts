@@ -21,7 +21,7 @@ export class ClusterFiles {
 
   /** What would make such a file say something else than it should. */
   faults(nodes: readonly ClusterNode[]): readonly ValidationError[] {
-    if (this.#checked?.nodes !== nodes) this.#checked = { nodes, faults: faultsOf(nodes) };
+    if (this.#checked?.nodes !== nodes) this.#checked = { nodes, faults: errorsOf(nodes) };
     return this.#checked.faults;
   }
 
@@ -69,7 +69,7 @@ function isSame(one: Source, other: Source): boolean {
   return one.run === other.run && one.digest === other.digest;
 }
 
-function faultsOf(nodes: readonly ClusterNode[]): ValidationError[] {
+function errorsOf(nodes: readonly ClusterNode[]): ValidationError[] {
   const faults: ValidationError[] = [];
   for (const { name, sshPublicKey } of nodes) {
     if (!isNodeName(name)) faults.push({ path: ["nodes"], message: `invalid host name: ${name}` });

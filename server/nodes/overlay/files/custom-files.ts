@@ -53,7 +53,7 @@ export function checkLinks({ files = {} }: EffectiveSettings, overlay: readonly 
 }
 
 /** Returns the rendering errors of a node's custom files, by path. */
-export function ownFileFaults(
+export function ownFileErrors(
   settings: EffectiveSettings,
   view: NodeView,
   templates: Templates | undefined,

@@ -105,8 +105,8 @@ export type NodeView = {
 const sharedTarget = "/shared";
 
 /** Returns the template variables of a node. Throws with every value that would corrupt a generated file. */
-export function nodeView(input: OverlayInput, clusterFaults: readonly ValidationError[]): NodeView {
-  const faults = [...inputFaults(input), ...clusterFaults];
+export function nodeView(input: OverlayInput, clusterErrors: readonly ValidationError[]): NodeView {
+  const faults = [...inputErrors(input), ...clusterErrors];
   if (faults.length > 0) {
     throw new AppError("invalid", `cannot generate the overlay of node ${JSON.stringify(input.node.name)}`, {
       faults,
@@ -175,7 +175,7 @@ export function withoutComment(publicKey: string): string {
   return publicKey.split(" ", 2).join(" ").trim();
 }
 
-function inputFaults(input: OverlayInput): readonly ValidationError[] {
+function inputErrors(input: OverlayInput): readonly ValidationError[] {
   const faults: ValidationError[] = [];
   const want = (holds: boolean, place: string, message: string): void => {
     if (!holds) faults.push({ path: [place], message });

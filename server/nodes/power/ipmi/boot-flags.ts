@@ -20,7 +20,7 @@ export async function setNetworkBoot(ipmitool: Ipmitool, firmware: Firmware): Pr
   await unlessRefused(ipmitool.run([...setOption, "0x03", "0x08"]));
   const options = firmware === "bios" ? [] : ["options=efiboot"];
   await ipmitool.run(["chassis", "bootdev", "pxe", ...options], /Set Boot Device to pxe/);
-  const problem = await bootProblem(ipmitool, firmware);
+  const problem = await bootFlagsError(ipmitool, firmware);
   if (problem === undefined) return;
   // Flags that are partly right must not affect a later boot.
   await unlessRefused(ipmitool.run([...setOption, "0x05", "0", "0", "0", "0", "0"]));
@@ -28,7 +28,7 @@ export async function setNetworkBoot(ipmitool: Ipmitool, firmware: Firmware): Pr
 }
 
 /** Returns how the BMC's boot flags differ from one network boot, or undefined if they do not. */
-export async function bootProblem(ipmitool: Ipmitool, firmware: Firmware): Promise<AppError | undefined> {
+export async function bootFlagsError(ipmitool: Ipmitool, firmware: Firmware): Promise<AppError | undefined> {
   const output = await ipmitool.run([...getOption, "0x05", "0", "0"], /^(?:\s+[\da-f]{2}){4}/);
   const [, , flags = 0, device = 0] = Buffer.from(output.replaceAll(/\s/g, ""), "hex");
   const forgotten = refused("the BMC accepted the boot device, but has not kept it");

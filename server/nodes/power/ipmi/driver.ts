@@ -8,7 +8,7 @@ import type {
 } from "../../../state/model/power.ts";
 import { isFailure } from "../failures.ts";
 import { consoleProgram, type Program, runProgram } from "../program.ts";
-import { bootProblem, setNetworkBoot } from "./boot-flags.ts";
+import { bootFlagsError, setNetworkBoot } from "./boot-flags.ts";
 import { readIpmiInventory } from "./inventory.ts";
 import { Ipmitool, loginHint } from "./ipmitool.ts";
 
@@ -37,7 +37,7 @@ export class IpmiDriver implements PowerDriver {
       press: async (button) =>
         void (await ipmitool.run(["chassis", "power", button === "shutdown" ? "soft" : "reset"])),
       bootFromNetwork: () => setNetworkBoot(ipmitool, target.firmware),
-      willBootFromNetwork: async () => (await bootProblem(ipmitool, target.firmware)) === undefined,
+      willBootFromNetwork: async () => (await bootFlagsError(ipmitool, target.firmware)) === undefined,
       locate: (isLit) => locate(ipmitool, isLit),
       inventory: async (parts) => {
         // A wrong password must not be tried again for each part, because that could lock the account.

@@ -49,7 +49,7 @@ export class BootOverride {
   /** A BMC may show pending settings in their own resource, or at once in the system. */
   async isSet(): Promise<boolean> {
     for (const path of new Set([this.#changed ?? this.#system, this.#system]))
-      if (this.#problemOf(await this.#read(path)) === undefined) return true;
+      if (this.#errorOf(await this.#read(path)) === undefined) return true;
     return false;
   }
 
@@ -74,7 +74,7 @@ export class BootOverride {
       if (isSuccess(reply)) {
         this.#changed = path;
         boot = await this.#readChanged(path, boot);
-        if (this.#problemOf(boot) === undefined) break;
+        if (this.#errorOf(boot) === undefined) break;
         continue;
       }
       const error = this.#session.failure("set the boot device", reply);
@@ -88,12 +88,12 @@ export class BootOverride {
       if (isDeepStrictEqual(after, boot)) continue;
       this.#changed = path;
       boot = after;
-      if (this.#problemOf(boot) === undefined) break;
+      if (this.#errorOf(boot) === undefined) break;
     }
     return first;
   }
 
-  #problemOf({ device, enabled, mode }: Boot): AppError | undefined {
+  #errorOf({ device, enabled, mode }: Boot): AppError | undefined {
     if (device !== "Pxe" || enabled === "Disabled")
       return refused("the BMC accepted the boot device, but has not kept it");
     if (enabled === "Continuous")
@@ -107,7 +107,7 @@ export class BootOverride {
     const boot = await this.#read(path);
     if (boot.enabled !== "Disabled" && !isDeepStrictEqual(boot, before))
       await this.#patch(path, { BootSourceOverrideEnabled: "Disabled" });
-    return this.#problemOf(boot) ?? refused("the BMC has not confirmed the boot device");
+    return this.#errorOf(boot) ?? refused("the BMC has not confirmed the boot device");
   }
 
   /** Some BMCs accept the boot device only in a separate resource of pending settings. */
@@ -125,7 +125,7 @@ export class BootOverride {
   async #readChanged(path: string, before: Boot): Promise<Boot> {
     for (let read = 1; ; read += 1) {
       const boot = await this.#read(path);
-      if (read === readBacks || !isDeepStrictEqual(boot, before) || this.#problemOf(boot) === undefined)
+      if (read === readBacks || !isDeepStrictEqual(boot, before) || this.#errorOf(boot) === undefined)
         return boot;
       await this.#session.pause();
     }

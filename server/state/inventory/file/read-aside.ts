@@ -8,7 +8,7 @@ import { workerEntryPoints } from "../../../paths.ts";
 import type { ReadDescription } from "../former.ts";
 import { checkFaults } from "./read-cluster.ts";
 
-/** What the thread is given; `found`: faults of the description, whose places in the text are wanted. */
+/** What the thread is given; `found`: errors of the description, whose places in the text are wanted. */
 export type ReadRequest = {
   text: string;
   file: string;

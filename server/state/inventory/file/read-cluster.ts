@@ -186,7 +186,7 @@ function placedAt(yaml: PlacedYaml, file: string, path: readonly string[], messa
 type NodeEntry = Partial<z.output<typeof nodeSchema>>;
 type SharedEntry = Partial<z.output<typeof groupSchema>>;
 
-/** A group as its entry has it, less what is at fault. */
+/** A group as its entry has it, without its invalid values. */
 function readGroupEntry(name: string, value: unknown, report: Report): Group {
   const message = name === allGroup ? undefined : nameError("group", name);
   if (message !== undefined) report([], message);
@@ -197,7 +197,7 @@ function readGroupEntry(name: string, value: unknown, report: Report): Group {
   return { name, ...(groups.length === 0 ? {} : { groups: unique(groups) }), ...values };
 }
 
-/** The nodes of a range as their entry has them, less what is at fault. */
+/** The nodes of a range as their entry has them, without its invalid values. */
 function nodesOfEntry(names: readonly string[], value: unknown, report: Report): DescribedNode[] {
   const entry: NodeEntry = readEntry(nodeSchema, value, report);
   if (names.length === 0) return [];

@@ -86,7 +86,7 @@ function* checkGroups(groups: ReadonlyMap<string, Group>, faults: Collector): St
 
 type Lineages = { lineage: (groups: readonly string[]) => Lineage };
 
-/** Who says what is at fault; for nodes that have the very same settings it is found out once. */
+/** Finds the node or group that sets an invalid value, once for all nodes with the same settings. */
 function ownersKept(
   directory: Lineages,
 ): (node: CheckedNode, settings: EffectiveSettings, finding: ValidationError) => Owner {

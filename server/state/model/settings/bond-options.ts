@@ -43,7 +43,7 @@ export function readBondOptions(
       });
     else settings.push(settingOf(row, value));
   }
-  faults.push(...faultsBetween(settings));
+  faults.push(...errorsBetween(settings));
   return { settings, faults };
 }
 
@@ -136,7 +136,7 @@ function listOf(
 }
 
 /** Checks for conflicting options: ARP together with MII monitoring, and delays that the driver would round to a multiple of miimon. */
-function faultsBetween(settings: readonly BondSetting[]): ValidationError[] {
+function errorsBetween(settings: readonly BondSetting[]): ValidationError[] {
   const given = (name: string): string | undefined => bondOption(settings, name);
   const number = (name: string): number => Number(given(name) ?? 0);
   const arpInterval = number("arp_interval");

@@ -5,8 +5,8 @@ import { choice, flag, list, mac, oneLine, read, settingHints, thing, whole, wor
 import { withLargestNumbers } from "./placeholders.ts";
 import {
   countedAddress,
-  linkNameFault,
-  linkReferenceFault,
+  linkNameError,
+  linkReferenceError,
   parseGateway,
   parseLinkAddress,
   parseNicPositions,
@@ -24,8 +24,8 @@ export const bondModes = [
   "balance-alb",
 ] as const;
 
-export const linkName = checkedBy(z.string("expected a name"), linkNameFault);
-const linkOrNics = checkedBy(z.string("expected a name"), linkReferenceFault);
+export const linkName = checkedBy(z.string("expected a name"), linkNameError);
+const linkOrNics = checkedBy(z.string("expected a name"), linkReferenceError);
 const linkOrNic = linkOrNics.refine(
   (text) => (parseNicPositions(text)?.length ?? 1) === 1,
   "expected a single NIC, such as znyx/1",

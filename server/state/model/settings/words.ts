@@ -40,7 +40,7 @@ export function parseGateway(text: string): Ip | undefined {
 }
 
 /** Returns why an interface name is invalid in Linux (dev_valid_name() in net/core/dev.c) or in /proc/sys paths, or undefined. */
-export function linkNameFault(name: string): string | undefined {
+export function linkNameError(name: string): string | undefined {
   if (name.length > 15)
     return `${JSON.stringify(name)} has ${name.length} characters; Linux allows at most 15 in an interface name`;
   if (!/^[A-Za-z][A-Za-z0-9_.-]*$/.test(name))
@@ -63,8 +63,8 @@ export function parseNicPositions(text: string): NicPosition[] | undefined {
 }
 
 /** Returns why a text is neither the name of an interface nor the position of NICs, or undefined. */
-export function linkReferenceFault(text: string): string | undefined {
-  if (!text.includes("/")) return linkNameFault(text);
+export function linkReferenceError(text: string): string | undefined {
+  if (!text.includes("/")) return linkNameError(text);
   if (parseNicPositions(text) !== undefined) return undefined;
   return `${JSON.stringify(text)} is not the position of a NIC, such as onboard/2, znyx/1-4 or znyx2/1`;
 }

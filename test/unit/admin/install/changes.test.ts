@@ -168,7 +168,7 @@ test("a created directory stays if it holds other files", async (t) => {
   assert.deepEqual(treeChanges(before, system.tree()), ["added /etc/new", "added /etc/new/mine"]);
 });
 
-test("an obstacle is reported before anything changes", async (t) => {
+test("a refusal is reported before anything changes", async (t) => {
   const system = systemWithOriginals(t);
   system.write("/etc/new", "a file");
   await assert.rejects(system.run(apply()), /\/etc\/new is not a directory/);

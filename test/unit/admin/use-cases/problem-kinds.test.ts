@@ -50,7 +50,7 @@ const absent =
     };
   };
 
-/** `create` gets a function that tells whether the fault is present. */
+/** `create` gets a function that tells whether the problem is present. */
 const component = (create) => async (scene, t) => {
   let isBroken = true;
   await scene.use(await create(scene, () => isBroken, t));

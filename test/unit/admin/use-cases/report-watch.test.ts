@@ -87,7 +87,7 @@ test("a refused system is a problem for as long as it keeps trying", (t) => {
   assert.deepEqual(kinds(n1, "new"), []);
 });
 
-test("a restarted head announces the end of a fault only after it has checked again", async (t) => {
+test("a restarted head announces the end of a problem only after it has checked again", async (t) => {
   const { core, log, use, restore, message, passMinutes, nodeOf } = await problemScene(t);
   const { id } = nodeOf("n1");
   const stored = (key, fields) => ({ key, text: key, startedAtMs: 0, sent: 0, ...fields });

@@ -61,7 +61,7 @@ const fileText = (name: string, text: string): string[] => [
   `files./etc/${name}.content=PLANTED-${text}`,
 ];
 
-test("what is planted as a secret in every place is in no answer, no fault, no log and no history", async (t) => {
+test("what is planted as a secret in every place is in no answer, no error, no log and no history", async (t) => {
   const { core, ask, logged } = await openApi(t);
   const said: string[] = [];
   const must = async (status: number, ...words: Parameters<Ask>): Promise<string> => {
@@ -87,7 +87,7 @@ test("what is planted as a secret in every place is in no answer, no fault, no l
   // Changes, before and after of which are told.
   await must(200, "PATCH", "/api/nodes", { range: "n1", settings: fileText("of-node", "second") });
   await must(200, "PATCH", "/api/nodes", { range: "n1", settings: fileText("of-node", "dry"), dryRun: true });
-  // Faults, beside a secret and of one.
+  // Errors, beside a secret and of one.
   await must(400, "PATCH", "/api/nodes", {
     range: "n1",
     settings: [...fileText("faulty", "beside-a-fault"), "files./etc/faulty.mode=0999"],

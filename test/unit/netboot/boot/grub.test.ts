@@ -126,7 +126,7 @@ test("GRUB never reaches a prompt, because every script only prints, loads, boot
 
 test("why accepts shim from the site's loader directory, and names the package if shim is missing", async (t) => {
   const { files } = await openTftp(t);
-  const shimFaults = (): string[] =>
+  const shimProblems = (): string[] =>
     loaderFaults(loaderFilesOf("uefi-x64", "shim"), () => [files]).map(
       ({ message, hint }) => `${message}: ${hint}`,
     );
@@ -138,9 +138,9 @@ test("why accepts shim from the site's loader directory, and names the package i
       index === 0 ? ["shimx64", "shim-signed"] : ["grubx64", "grub-efi-amd64-signed"];
     return [`the boot loader ${join(files, `${name}.efi`)} is missing: apt-get install ${debianPackage}`];
   });
-  assert.deepEqual(shimFaults(), expected);
+  assert.deepEqual(shimProblems(), expected);
   for (const name of ["shimx64.efi", "grubx64.efi"]) writeFileSync(join(files, name), "signed");
-  assert.deepEqual(shimFaults(), []);
+  assert.deepEqual(shimProblems(), []);
 });
 
 test("why searches all loader directories", async (t) => {

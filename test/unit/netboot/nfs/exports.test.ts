@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { fc } from "../../../support/general/fast-check.ts";
 import { AppError, errorLocation } from "../../../../server/base/lib/errors.ts";
 import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
-import { exportFaults, exportsOf, rootMount, sharedMount } from "../../../../server/netboot/nfs/exports.ts";
+import { exportErrors, exportsOf, rootMount, sharedMount } from "../../../../server/netboot/nfs/exports.ts";
 
 const config = {
   address: "10.0.1.1" as Ipv4,
@@ -65,9 +65,9 @@ describe("exports", () => {
   });
 });
 
-describe("faults of exports", () => {
+describe("errors of exports", () => {
   const placesOf = (changes: Partial<typeof config>): string[] =>
-    exportFaults({ ...config, ...changes }).map(errorLocation);
+    exportErrors({ ...config, ...changes }).map(errorLocation);
 
   it("are none in the usual case, nor with the image store inside the state directory", () => {
     assert.deepEqual(placesOf({}), []);
@@ -106,7 +106,7 @@ describe("faults of exports", () => {
   it("leave no path that would need quoting on a kernel command line", () => {
     fc.assert(
       fc.property(fc.string(), (text) => {
-        if (exportFaults({ ...config, imageStore: `/${text}` }).length > 0) return;
+        if (exportErrors({ ...config, imageStore: `/${text}` }).length > 0) return;
         assert.match(`/${text}`, /^[^\s"':,;=#\\]+$/);
       }),
     );

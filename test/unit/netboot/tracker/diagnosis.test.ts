@@ -48,7 +48,7 @@ function caseOf(phase: Phase, events: BootEvent[], silentMs: number, change: Par
     phase,
     phaseSinceMs: lastMs,
     events,
-    headFaults: [],
+    bootProblems: [],
     unknownMachines: [],
     headRuns: true,
     nowMs: lastMs + silentMs,
@@ -136,7 +136,7 @@ test("a kernel that is missing on the head is reported with the refusal and its 
     message: "the kernel /store/vmlinuz is missing",
     hint: "provision build-image debian-13 --force",
   } as const;
-  const answer = diagnose(caseOf("script", timeline(3, refused), 2000, { headFaults: [fault] }));
+  const answer = diagnose(caseOf("script", timeline(3, refused), 2000, { bootProblems: [fault] }));
   assert.match(answer.summary, /^n1 cannot boot: \/store\/vmlinuz is missing$/);
   assert.equal(answer.tryNext[0], fault.hint);
 });
@@ -159,7 +159,7 @@ test("for a failed root mount, the summary prefers the head's problem and the fi
     message: "the NFS server is failed: died ten times",
     hint: "provision status",
   } as const;
-  const answer = diagnose(caseOf("failed", timeline(7, failed), 3000, { headFaults: [fault] }));
+  const answer = diagnose(caseOf("failed", timeline(7, failed), 3000, { bootProblems: [fault] }));
   assert.match(answer.summary, /failed to mount its root file system 3\.0 s ago: the NFS server is failed/);
   assert.ok(answer.findings.some((finding) => finding.includes("mount.nfs4: Connection refused")));
   assert.equal(answer.steps.find((step) => step.step === "root")?.state, "failed");
@@ -333,12 +333,12 @@ test("a repeated request is no progress, and a running download is", () => {
   assert.match(slow(70_000).summary, /stalled/);
 });
 
-test("a fault of a later step is not named as the cause of a stall", () => {
-  const headFaults = [{ stops: "root", message: "NFS is unavailable", hint: "provision status" }] as const;
-  const early = diagnose(caseOf("offered", timeline(1), 600_000, { headFaults }));
+test("a problem of a later step is not named as the cause of a stall", () => {
+  const bootProblems = [{ stops: "root", message: "NFS is unavailable", hint: "provision status" }] as const;
+  const early = diagnose(caseOf("offered", timeline(1), 600_000, { bootProblems }));
   assert.doesNotMatch(early.summary, /NFS/);
   assert.ok(early.findings.includes("NFS is unavailable"));
-  assert.deepEqual(causesOf(caseOf("starting", timeline(7), 600_000, { headFaults })), ["known head"]);
+  assert.deepEqual(causesOf(caseOf("starting", timeline(7), 600_000, { bootProblems })), ["known head"]);
 });
 
 test("another DHCP server is named only if the machine took its offer in the attempt that stalled", () => {
@@ -381,11 +381,11 @@ test("the power state rules causes out", () => {
 });
 
 test("a head without a carrier is suspected first for a silent node, and a missing route is known", () => {
-  const headFaults = [
+  const bootProblems = [
     { stops: "offered", severity: "notice", message: "no carrier", hint: "check" },
   ] as const;
-  assert.equal(causesOf(caseOf("new", [], 0, { headFaults }))[0], "suspected head");
-  assert.equal(causesOf(caseOf("offered", timeline(1), 600_000, { headFaults }))[0], "suspected firewall");
+  assert.equal(causesOf(caseOf("new", [], 0, { bootProblems }))[0], "suspected head");
+  assert.equal(causesOf(caseOf("offered", timeline(1), 600_000, { bootProblems }))[0], "suspected firewall");
   const network = { ip: node.ip, unrouted: { subnet: "10.0.1.0/24", device: "eth1" } };
   assert.deepEqual(causesOf(caseOf("offered", timeline(1), 600_000, { network })), ["known no-route"]);
   assert.equal(causesOf(caseOf("kernel", timeline(4), 600_000, { network }))[0], "suspected loader-driver");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { UserGroup } from "../../../../common/accounts.ts";
-import { describeFinding, leftOut } from "../../../../server/nodes/accounts/left-out.ts";
+import { describeOmission, leftOut } from "../../../../server/nodes/accounts/left-out.ts";
 import {
   type HeadUser,
   type NssService,
@@ -207,7 +207,7 @@ test("everyone who is left out is reported with the reason, except system accoun
     const own = { ...rule, extraUsers: ["typo"], extraGroups: ["render"], checkAccess };
     const copied = selectAccounts(sources, own, 10);
     assert.deepEqual(namesOf(copied.users), checkAccess ? ["ada"] : ["ada", "eve"]);
-    return leftOut({ sources, rule: own, copied, today: 10 }).map((finding) => describeFinding(finding, 1));
+    return leftOut({ sources, rule: own, copied, today: 10 }).map((finding) => describeOmission(finding, 1));
   };
   assert.deepEqual(report(true), [
     "not found: typo",

@@ -27,7 +27,7 @@ dracut:
   drivers: [e1000]
 `;
 
-function faultsOf(text: string): readonly ValidationError[] {
+function errorsOf(text: string): readonly ValidationError[] {
   try {
     parseDefinition(text, "image.yaml");
   } catch (error) {
@@ -60,30 +60,30 @@ describe("image definition", () => {
     const without = good.replace(dracut, "");
     assert.equal(parseDefinition(`${without}kernelOf: debian-13\n`, "image.yaml").kernelOf, "debian-13");
     for (const text of [without, `${good}kernelOf: debian-13\n`])
-      assert.match(faultsOf(text)[0]?.message ?? "", /exactly one of dracut .* and kernelOf/);
-    assert.match(faultsOf(`${without}kernelOf: tiny\n`)[0]?.message ?? "", /cannot reuse its own kernel/);
+      assert.match(errorsOf(text)[0]?.message ?? "", /exactly one of dracut .* and kernelOf/);
+    assert.match(errorsOf(`${without}kernelOf: tiny\n`)[0]?.message ?? "", /cannot reuse its own kernel/);
     for (const init of ["sbin/init", "/sbin/../init", "/", "/sbin/in it"])
-      assert.equal(faultsOf(`${good}init: ${init}\n`).map(errorLocation)[0], "image.yaml:16 init");
+      assert.equal(errorsOf(`${good}init: ${init}\n`).map(errorLocation)[0], "image.yaml:16 init");
   });
 
-  it("reports every fault at once, each with its line and key", () => {
+  it("reports every error at once, each with its line and key", () => {
     const text = good
       .replace("name: tiny", "name: Tiny Image")
       .replace("- libc6", "- lib c6,rm")
       .replace("[e1000]", '["e1000; reboot"]')
       .replace("variant: essential", "variant: huge\nvarient: essential");
-    assert.deepEqual(faultsOf(text).map(errorLocation), [
+    assert.deepEqual(errorsOf(text).map(errorLocation), [
       "image.yaml:1 name",
       "image.yaml:6 variant",
       "image.yaml:10 packages[1]",
       "image.yaml:16 dracut.drivers[0]",
       "image.yaml:7 varient",
     ]);
-    assert.equal(faultsOf(text).at(-1)?.message, "unknown key");
+    assert.equal(errorsOf(text).at(-1)?.message, "unknown key");
   });
 
   it("says what is missing", () => {
-    assert.deepEqual(faultsOf("name: tiny\ndracut:\n  drivers: []\n").map(errorLocation), [
+    assert.deepEqual(errorsOf("name: tiny\ndracut:\n  drivers: []\n").map(errorLocation), [
       "image.yaml suite",
       "image.yaml components",
       "image.yaml architectures",
@@ -92,7 +92,7 @@ describe("image definition", () => {
       "image.yaml packages",
       "image.yaml:2 dracut.modules",
     ]);
-    assert.ok(faultsOf("").length >= 7);
+    assert.ok(errorsOf("").length >= 7);
   });
 
   it("is read as Windows editors save it", (t) => {
@@ -105,12 +105,12 @@ describe("image definition", () => {
   });
 
   it("that was pasted from a web page is refused with the cause", () => {
-    assert.match(faultsOf(`\`\`\`yaml\n${good}`)[0]?.message ?? "", /code fence/);
-    assert.match(faultsOf(good.replace(": ", ":\u00A0"))[0]?.message ?? "", /no-break space/);
+    assert.match(errorsOf(`\`\`\`yaml\n${good}`)[0]?.message ?? "", /code fence/);
+    assert.match(errorsOf(good.replace(": ", ":\u00A0"))[0]?.message ?? "", /no-break space/);
   });
 
   it("that is no YAML is refused with the line", () => {
-    const faults = faultsOf("name: tiny\npackages: [a, b\nsuite: trixie\n");
+    const faults = errorsOf("name: tiny\npackages: [a, b\nsuite: trixie\n");
     assert.match(faults.map(errorLocation)[0] ?? "", /^image\.yaml:\d$/);
   });
 

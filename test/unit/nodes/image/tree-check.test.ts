@@ -9,7 +9,7 @@ import {
   removeOlderKernels,
 } from "../../../../server/nodes/image/initrd/kernel.ts";
 import { newcArchive } from "../../../../server/base/lib/cpio.ts";
-import { checkBootFiles, treeProblems } from "../../../../server/nodes/image/adapt/tree-check.ts";
+import { checkBootFiles, treeErrors } from "../../../../server/nodes/image/adapt/tree-check.ts";
 import { formatError } from "../../../../server/base/lib/errors.ts";
 import {
   elfHeader,
@@ -21,7 +21,7 @@ import {
 } from "../../../support/images/fake-system.ts";
 
 const problems = (tree: Tree, architecture: "amd64" | "arm64" = "amd64"): string[] =>
-  treeProblems(tree, { dracut: { modules: [], drivers: [] } }, architecture).map(formatError);
+  treeErrors(tree, { dracut: { modules: [], drivers: [] } }, architecture).map(formatError);
 
 test("a kernel, systemd and glibc are enough, with modules in any compression", (t) => {
   assert.deepEqual(problems(fakeSystem(t)), []);

@@ -143,7 +143,7 @@ test("a node stays up while it is in the boot queue, and its reboot can be cance
 
 type Head = Awaited<ReturnType<typeof ordered>>;
 
-const obstacles: readonly [RegExp, (head: Head) => unknown, object?][] = [
+const refusals: readonly [RegExp, (head: Head) => unknown, object?][] = [
   [/no kexec here/, () => undefined, { obstacle: "no kexec here" }],
   [/built for amd64, but the node runs arm64/, () => undefined, { architecture: "arm64" }],
   [/not in the image store/, ({ images }) => images.clear()],
@@ -151,7 +151,7 @@ const obstacles: readonly [RegExp, (head: Head) => unknown, object?][] = [
   [/to be wiped/, ({ wipeOrders, node }) => wipeOrders.order(node.id, { id: "1", disks: [], nowMs: 1 })],
 ];
 
-for (const [reason, prepare, request] of obstacles) {
+for (const [reason, prepare, request] of refusals) {
   test(`a node is sent to its firmware, and the reason is recorded: ${reason.source}`, async (t) => {
     const head = await ordered(t);
     await prepare(head);

@@ -4,7 +4,7 @@ import { asProxy } from "../../../../server/state/config/config.ts";
 import { loadConfig, parseConfig } from "../../../../server/state/config/load.ts";
 import { optionText } from "../../../../server/state/dhcp-options/option-text.ts";
 import { renderConfigFile } from "../../../../server/state/config/template.ts";
-import { machineFaults, type MachineNetwork } from "../../../../server/state/config/machine.ts";
+import { machineErrors, type MachineNetwork } from "../../../../server/state/config/machine.ts";
 import { AppError, toErrorDetail } from "../../../../server/base/lib/errors.ts";
 
 const sound = {
@@ -14,7 +14,7 @@ const sound = {
   pool: "10.0.1.200-10.0.1.250",
 };
 
-function faultsOf(text: string): { place: string; message: string }[] {
+function errorsOf(text: string): { place: string; message: string }[] {
   try {
     parseConfig(text, "head.yaml");
   } catch (error) {
@@ -76,7 +76,7 @@ test("boot.natAddresses takes addresses and subnets", () => {
     { base: "10.9.0.0", bits: 24 },
   ]);
   assert.match(
-    faultsOf(text.replace("10.9.0.0/24", "router"))[0]?.message ?? "",
+    errorsOf(text.replace("10.9.0.0/24", "router"))[0]?.message ?? "",
     /is not an IPv4 address or a subnet/,
   );
 });
@@ -84,15 +84,15 @@ test("boot.natAddresses takes addresses and subnets", () => {
 test("tftp.singlePort is written, read back, and is true or false", () => {
   const text = renderConfigFile({ ...sound, tftpSinglePort: true });
   assert.equal(parseConfig(text, "head.yaml").tftp.singlePort, true);
-  const faults = faultsOf(text.replace("singlePort: true", "singlePort: 69"));
+  const faults = errorsOf(text.replace("singlePort: true", "singlePort: 69"));
   assert.deepEqual(
     faults.map(({ place, message }) => [place.replace(/:\d+/, ""), message]),
     [["head.yaml: tftp.singlePort", "expected true or false"]],
   );
 });
 
-test("all faults are reported at once, each with its line and its key, in the order of the file", () => {
-  const faults = faultsOf(
+test("all errors are reported at once, each with its line and its key, in the order of the file", () => {
+  const faults = errorsOf(
     "interface: eth1\naddress: 10.0.9.1\nsubnet: 10.0.1.0/24\npool: 10.0.1.200-10.0.3.250\nfoo: 1\nnfs:\n  backend: zfs\nports:\n  http: 99999\n",
   );
   assert.deepEqual(
@@ -165,14 +165,14 @@ test("wire is an alias of sharedNetwork", () => {
     assert.equal(parseConfig(withKeys(keys), "head.yaml").networks[1]?.wire, "rack2");
   for (const key of ["sharedNetwork", "wire"]) {
     assert.deepEqual(
-      faultsOf(withKeys({ [key]: "rack 2" })).map(({ place }) => place),
+      errorsOf(withKeys({ [key]: "rack 2" })).map(({ place }) => place),
       [`head.yaml:1: networks.0.${key}`],
     );
   }
 });
 
 test("different values for sharedNetwork and wire are reported together with other errors", () => {
-  const faults = faultsOf(`${renderConfigFile(sound)}
+  const faults = errorsOf(`${renderConfigFile(sound)}
 networks:
   - subnet: 10.0.2.0/24
     sharedNetwork: rack2
@@ -215,8 +215,8 @@ networks:
   assert.deepEqual(config.networks[1]?.options.map(optionText), ["classless-routes=10.9.0.0/16 by 10.0.2.1"]);
 });
 
-test("faults of options are told with the rest, each at its line", () => {
-  const faults = faultsOf(`interface: eth1
+test("errors of options are told with the rest, each at its line", () => {
+  const faults = errorsOf(`interface: eth1
 address: 10.0.1.1
 subnet: 10.0.1.0/24
 pool: 10.0.1.300-10.0.1.310
@@ -241,8 +241,8 @@ networks:
   );
 });
 
-test("faults of networks are all told, each at its line, one that is wrong by itself beside clashes of the rest", () => {
-  const faults = faultsOf(`interface: eth1
+test("errors of networks are all told, each at its line, one that is wrong by itself beside clashes of the rest", () => {
+  const faults = errorsOf(`interface: eth1
 address: 10.0.1.1
 subnet: 10.0.1.0/24
 pool:
@@ -274,7 +274,7 @@ networks:
 
 test("missing settings are said to be missing", () => {
   assert.deepEqual(
-    faultsOf("interface: eth1\n").map((fault) => fault.message),
+    errorsOf("interface: eth1\n").map((fault) => fault.message),
     ["is missing", "is missing", "is missing"],
   );
 });
@@ -294,7 +294,7 @@ for (const [what, change, message] of [
   ["a key is no key", { authorizedKeys: ["hello"] }, /public key/],
 ] as const) {
   test(`refused: ${what}`, () => {
-    const faults = faultsOf(JSON.stringify({ ...sound, ...change }));
+    const faults = errorsOf(JSON.stringify({ ...sound, ...change }));
     assert.equal(faults.length, 1, JSON.stringify(faults));
     assert.match(faults[0]?.message ?? "", message);
   });
@@ -306,14 +306,14 @@ test("beside another DHCP server there is no pool, and --proxy takes a configura
   assert.equal(config.dhcp.mode, "proxy");
   assert.equal("pool" in config, false);
   assert.deepEqual(
-    faultsOf(JSON.stringify({ ...without, pool, dhcp: { mode: "proxy" } })).map(({ place }) => place),
+    errorsOf(JSON.stringify({ ...without, pool, dhcp: { mode: "proxy" } })).map(({ place }) => place),
     ["head.yaml:1: pool"],
   );
-  assert.deepEqual(faultsOf(JSON.stringify(without)), [
+  assert.deepEqual(errorsOf(JSON.stringify(without)), [
     { place: "head.yaml:1: pool", message: "is missing" },
   ]);
   assert.deepEqual(
-    faultsOf(JSON.stringify({ ...without, dhcp: { mode: "rogue" } })).map(({ place }) => place),
+    errorsOf(JSON.stringify({ ...without, dhcp: { mode: "rogue" } })).map(({ place }) => place),
     ["head.yaml:1: dhcp.mode"],
   );
   const withIpv6 = { ...sound, ipv6: { address: "fd77::1" } };
@@ -322,9 +322,9 @@ test("beside another DHCP server there is no pool, and --proxy takes a configura
   assert.deepEqual([proxied.networks[0].pools, proxied.ipv6], [[], undefined]);
 });
 
-test("a file that is no YAML is a fault with its line, a file that is not there says what to do", () => {
-  assert.match(faultsOf("interface: eth1\naddress: [1\n")[0]?.place ?? "", /^head\.yaml:[23]$/);
-  assert.match(faultsOf("just words")[0]?.message ?? "", /key: value/);
+test("a file that is no YAML is an error with its line, a file that is not there says what to do", () => {
+  assert.match(errorsOf("interface: eth1\naddress: [1\n")[0]?.place ?? "", /^head\.yaml:[23]$/);
+  assert.match(errorsOf("just words")[0]?.message ?? "", /key: value/);
   assert.throws(
     () => loadConfig("/nowhere/provision.yaml"),
     (error) => error instanceof AppError && error.code === "not-found" && error.hint === "provision init",
@@ -360,14 +360,14 @@ for (const [what, change, message] of [
 ] as const) {
   test(`does not fit the machine: ${what}`, () => {
     const config = parseConfig(JSON.stringify({ ...sound, ...change }), "head.yaml");
-    const faults = machineFaults(config, machine);
+    const faults = machineErrors(config, machine);
     assert.equal(faults.length, 1);
     assert.match(faults[0]?.message ?? "", message);
   });
 }
 
-test("a configuration that fits the machine has no faults", () => {
-  assert.deepEqual(machineFaults(parseConfig(JSON.stringify(sound), "head.yaml"), machine), []);
+test("a configuration that fits the machine has no errors", () => {
+  assert.deepEqual(machineErrors(parseConfig(JSON.stringify(sound), "head.yaml"), machine), []);
 });
 
 test("a section that a script appends to the file of init is joined with the first", () => {
@@ -379,6 +379,6 @@ test("a section that a script appends to the file of init is joined with the fir
   });
   const lastLine = `head.yaml:${renderConfigFile(sound).split("\n").length}`;
   for (const conflict of ["nfs: { clients: subnet }", "nfs: none", "interface: eth2"])
-    assert.deepEqual(faultsOf(appended(conflict)), [{ place: lastLine, message: "Map keys must be unique" }]);
-  assert.equal(faultsOf(appended("nfs: { backend: other }"))[0]?.place, `${lastLine}: nfs.backend`);
+    assert.deepEqual(errorsOf(appended(conflict)), [{ place: lastLine, message: "Map keys must be unique" }]);
+  assert.equal(errorsOf(appended("nfs: { backend: other }"))[0]?.place, `${lastLine}: nfs.backend`);
 });

@@ -10,7 +10,7 @@ import { option, printOption } from "../../../../server/state/dhcp-options/optio
 
 function bytesOf(text: string): string {
   const read = readOptionText(text);
-  return "option" in read ? Buffer.from(read.option.value).toString("hex") : `fault: ${read.fault}`;
+  return "option" in read ? Buffer.from(read.option.value).toString("hex") : `error: ${read.fault}`;
 }
 
 for (const [text, hex] of [
@@ -61,7 +61,7 @@ for (const [text, message] of [
 
 test("what belongs to the protocol cannot be set, by name or by number, and the reason is told", () => {
   for (const code of [0, 50, 51, 52, 53, 54, 55, 56, 57, 61, 82, 97, 255]) {
-    assert.match(bytesOf(`${code}=hex:01`), /^fault: .* cannot be set: it \w+/);
+    assert.match(bytesOf(`${code}=hex:01`), /^error: .* cannot be set: it \w+/);
     const { name } = printOption(code, new Uint8Array());
     if (!name.startsWith("option-")) assert.match(bytesOf(`${name}=hex:01`), /cannot be set/);
     assert.ok(!settableOptionNames().includes(name));

@@ -43,7 +43,7 @@ async function open(context: TestContext, options: Parameters<typeof openInvento
   return opened;
 }
 
-async function faultsOf(plan: Promise<unknown>): Promise<string[]> {
+async function errorsOf(plan: Promise<unknown>): Promise<string[]> {
   const error: unknown = await plan.then(
     () => assert.fail("was accepted"),
     (refused: unknown) => refused,
@@ -199,7 +199,7 @@ nodes:
     assert.equal(directory.group("compute"), undefined);
   });
 
-  it("is refused whole, with every fault at its line and column, for values that only the inventory knows to be wrong", async (t) => {
+  it("is refused whole, with every error at its line and column, for values that only the inventory knows to be wrong", async (t) => {
     const { inventory } = await open(t);
     await inventory.apply(described(small), {});
     const before = await exported(inventory, true);
@@ -211,7 +211,7 @@ nodes:
   n[1-3]: {macs: [52:54:00:00:00:01+], ip: 10.0.1.199+, groups: [b, nowhere]}
   n4: {macs: [52:54:00:00:00:02], ip: 10.0.9.1, kernelArguments: ["a b"]}
 `;
-    const faults = await faultsOf(inventory.apply(described(text), { force: true }));
+    const faults = await errorsOf(inventory.apply(described(text), { force: true }));
     for (const expected of [
       /^c\.yaml:3:7: groups\.a\.groups: inherits from itself: a > b > a$/,
       /^c\.yaml:3:20: groups\.a\.image: there is no image none-such/,
@@ -236,7 +236,7 @@ nodes:
     const machineId = /n9:.*?machineId: (?<id>"?\w+"?)/s.exec(text)?.groups?.["id"] ?? assert.fail(text);
     const copy = `  n10: {macs: [52:54:00:00:00:10], ip: 10.0.1.20, machineId: ${machineId}}\n`;
     assert.match(
-      (await faultsOf(inventory.plan(described(text + copy)))).join("\n"),
+      (await errorsOf(inventory.plan(described(text + copy)))).join("\n"),
       /n10\.machineId: machine id \w+ is already used by n9$/,
     );
   });
@@ -250,7 +250,7 @@ nodes:
         },
       ],
     });
-    assert.deepEqual(await faultsOf(inventory.plan(described(small))), [
+    assert.deepEqual(await errorsOf(inventory.plan(described(small))), [
       "c.yaml:3:50: groups.compute.settings.files./etc/key: motd.hbs:2 (4 nodes)",
     ]);
   });

@@ -7,7 +7,7 @@ import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
 import { discoveredMachine, openInventory, testSite } from "../../../support/inventory/inventory.ts";
 import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
-async function faultsOf(change: Promise<unknown>): Promise<string[]> {
+async function errorsOf(change: Promise<unknown>): Promise<string[]> {
   try {
     await change;
   } catch (error) {
@@ -80,22 +80,22 @@ test("beside another DHCP server no address is made up: it is told, or what the 
   const { inventory, directory, database } = await openInventory(temporaryDirectory(t), options);
   t.after(() => database.close());
   assert.match(
-    (await faultsOf(inventory.addNodes({ range: "n1" })))[0] ?? "",
+    (await errorsOf(inventory.addNodes({ range: "n1" })))[0] ?? "",
     /^--ip: is required in proxy mode/,
   );
   const unseen = inventory.addNodes({ range: "n1", fromDiscovered: ["52:54:00:00:00:08"] });
-  assert.match((await faultsOf(unseen))[0] ?? "", /^--ip: is required in proxy mode/);
+  assert.match((await errorsOf(unseen))[0] ?? "", /^--ip: is required in proxy mode/);
   await inventory.addNodes({ range: "n1", fromDiscovered: ["52:54:00:00:00:07"] });
   assert.equal(directory.byName("n1")?.ip, "10.0.1.57");
   await inventory.addNodes({ range: "n2", ip: "10.0.1.201", macs: ["52:54:00:00:00:09"] });
   assert.equal(directory.byName("n2")?.ip, "10.0.1.201", "there is no pool to keep out of");
 });
 
-test("every fault of a request is reported, and nothing is changed", async (t) => {
+test("every error of a request is reported, and nothing is changed", async (t) => {
   const { inventory, directory, database } = await openInventory(temporaryDirectory(t));
   t.after(() => database.close());
   await inventory.addNodes({ range: "n1", macs: ["52:54:00:00:00:01"], ip: "10.0.1.11" });
-  const faults = await faultsOf(
+  const faults = await errorsOf(
     inventory.addNodes({
       range: "n[1-2]",
       macs: ["52:54:00:00:00:01+", "nonsense"],
@@ -160,7 +160,7 @@ for (const [what, request, expected] of [
     const { inventory, directory, database } = await openInventory(temporaryDirectory(t));
     t.after(() => database.close());
     await inventory.addNodes({ range: "n1", macs: ["52:54:00:00:00:01"], ip: "10.0.1.11" });
-    const faults = await faultsOf(inventory.addNodes(request));
+    const faults = await errorsOf(inventory.addNodes(request));
     assert.match(faults.join("\n"), expected);
     assert.equal(directory.nodes().length, 1);
   });
@@ -222,7 +222,7 @@ test("a loader is set for a node and for a group, taken away again, and no word 
     inventory.setNodes({ range: "n1", ...all }),
     inventory.setGroup({ name: "compute", ...all }),
   ]) {
-    const faults = await faultsOf(refused);
+    const faults = await errorsOf(refused);
     assert.equal(faults.length, 2, faults.join("\n"));
     assert.ok(
       faults.some((fault) => wrong.test(fault)),
@@ -247,14 +247,14 @@ test("set adds ports, renames, clears an image, and tells what was so already", 
   assert.deepEqual(answer.changed, ["login"]);
   assert.deepEqual(answer.unchanged, ["n2"]);
   assert.match(
-    (await faultsOf(inventory.setNodes({ range: "n2,login", rename: "x" }))).join(),
+    (await errorsOf(inventory.setNodes({ range: "n2,login", rename: "x" }))).join(),
     /expected one name for each node/,
   );
   assert.match(
-    (await faultsOf(inventory.setNodes({ range: "n2", rename: "all" }))).join(),
+    (await errorsOf(inventory.setNodes({ range: "n2", rename: "all" }))).join(),
     /"all" is not a valid node name/,
   );
-  assert.match((await faultsOf(inventory.setNodes({ range: "n2" }))).join(), /nothing to set/);
+  assert.match((await errorsOf(inventory.setNodes({ range: "n2" }))).join(), /nothing to set/);
 });
 
 test("nodes that are up are not removed unless forced; the others of the range are", async (t) => {
@@ -273,7 +273,7 @@ test("nodes that are up are not removed unless forced; the others of the range a
   );
   await inventory.removeNodes({ range: "n2", force: true });
   assert.equal(directory.nodes().length, 0);
-  assert.match((await faultsOf(inventory.removeNodes({ range: "n2" }))).join(), /no such node: n2/);
+  assert.match((await errorsOf(inventory.removeNodes({ range: "n2" }))).join(), /no such node: n2/);
 });
 
 test("discovered machines become nodes in the order seen, or by their MAC", async (t) => {
@@ -281,19 +281,19 @@ test("discovered machines become nodes in the order seen, or by their MAC", asyn
   const { inventory, directory, database } = await openInventory(temporaryDirectory(t), { discovered });
   t.after(() => database.close());
   assert.match(
-    (await faultsOf(inventory.addNodes({ range: "n1", fromDiscovered: true }))).join(),
+    (await errorsOf(inventory.addNodes({ range: "n1", fromDiscovered: true }))).join(),
     /2 machines were discovered; specify one/,
   );
   await inventory.addNodes({ range: "n1", fromDiscovered: ["52:54:00:00:00:0B"] });
   assert.equal(directory.byMac("52:54:00:00:00:0b" as never)?.name, "n1");
   assert.match(
-    (await faultsOf(inventory.addNodes({ range: "n2", fromDiscovered: ["52:54:00:00:00:0b"] }))).join(),
+    (await errorsOf(inventory.addNodes({ range: "n2", fromDiscovered: ["52:54:00:00:00:0b"] }))).join(),
     /already used by n1/,
   );
   await inventory.addNodes({ range: "n2", fromDiscovered: true });
   assert.equal(directory.byMac("52:54:00:00:00:0a" as never)?.name, "n2");
   assert.match(
-    (await faultsOf(inventory.addNodes({ range: "n3", fromDiscovered: true }))).join(),
+    (await errorsOf(inventory.addNodes({ range: "n3", fromDiscovered: true }))).join(),
     /too few discovered machines: 0 found/,
   );
 });
@@ -303,8 +303,8 @@ test("groups: added, set, and kept while they have nodes", async (t) => {
   t.after(() => database.close());
   await inventory.addGroup({ name: "gpu", image: "debian-13", kernelArguments: ["iommu=pt"] });
   await inventory.addNodes({ range: "n1", groups: ["gpu"] });
-  assert.match((await faultsOf(inventory.addGroup({ name: "gpu" }))).join(), /already/);
-  assert.match((await faultsOf(inventory.removeGroup({ name: "gpu" }))).join(), /still has members: n1/);
+  assert.match((await errorsOf(inventory.addGroup({ name: "gpu" }))).join(), /already/);
+  assert.match((await errorsOf(inventory.removeGroup({ name: "gpu" }))).join(), /still has members: n1/);
   await assert.rejects(inventory.setGroup({ name: "nope" }), {
     message: "there is no group nope",
     hint: "provision add-group nope",
@@ -421,7 +421,7 @@ test("identifiers and options that are wrong or another's are all told at once, 
   const { inventory, directory, database } = await openInventory(temporaryDirectory(t));
   t.after(database.close);
   await inventory.addNodes({ range: "n1", uuid: uuids[0], clientIds: ["text:one"], relayPort: "sw1/eth1" });
-  const faults = await faultsOf(
+  const faults = await errorsOf(
     inventory.addNodes({
       range: "n[2-3]",
       uuid: `${uuids[0]},${uuids[1]}`,
@@ -440,7 +440,7 @@ test("identifiers and options that are wrong or another's are all told at once, 
     `--uuid: UUID ${uuids[0]} of n2 is already used by n1`,
   ]);
   assert.match(
-    (await faultsOf(inventory.addNodes({ range: "n[2-3]", uuid: uuids[1] })))[0] ?? "",
+    (await errorsOf(inventory.addNodes({ range: "n[2-3]", uuid: uuids[1] })))[0] ?? "",
     /one for each node, separated by commas/,
   );
   assert.equal(directory.nodes().length, 1);
@@ -458,7 +458,7 @@ for (const [what, identity] of [
     await inventory.addNodes({ range: "n2" });
     const before = directory.nodes();
     for (const dryRun of [true, false]) {
-      const faults = await faultsOf(inventory.setNodes({ range: "n2", ...identity, dryRun }));
+      const faults = await errorsOf(inventory.setNodes({ range: "n2", ...identity, dryRun }));
       assert.match(faults.join("\n"), new RegExp(`${what} .* of n2 is already used by n1$`));
     }
     assert.deepEqual(directory.nodes(), before);
@@ -496,7 +496,7 @@ test("whatever the request, the inventory holds no MAC, address or name twice", 
         macs: [`52:54:00:00:00:0${mac}+`],
         ip: `10.0.1.${10 + ip}+`,
       };
-      await faultsOf(change ? inventory.setNodes(values) : inventory.addNodes(values));
+      await errorsOf(change ? inventory.setNodes(values) : inventory.addNodes(values));
       const nodes = directory.nodes();
       const macs = nodes.flatMap((node) => node.macs);
       assert.equal(new Set(macs).size, macs.length);

@@ -19,7 +19,7 @@ import { openInventory, testSite } from "../../../support/inventory/inventory.ts
 import { anySettings } from "../../../support/inventory/settings.ts";
 import { temporaryDirectory } from "../../../support/general/temporary.ts";
 
-async function faultsOf(change: Promise<unknown>): Promise<string[]> {
+async function errorsOf(change: Promise<unknown>): Promise<string[]> {
   try {
     await change;
   } catch (error) {
@@ -41,7 +41,7 @@ async function tryEdit(
     errors.throwIfAny(rejection.group("g"));
     return { dryRun: true, changed: [], unchanged: [], failed: [], lines: [], changes: [] };
   });
-  const faults = await faultsOf(change);
+  const faults = await errorsOf(change);
   return { after, faults };
 }
 
@@ -121,7 +121,7 @@ test("a change of a group is checked for every node that inherits from it, and r
   await inventory.setNodes({ range: "n[1-9]", settings: ["bonds.bond0.ports=eth0,eth1"] });
   const before = directory.group("rack1");
   assert.deepEqual(
-    await faultsOf(
+    await errorsOf(
       inventory.setGroup({
         name: "rack1",
         unset: ["interfaces.eth1"],
@@ -135,7 +135,7 @@ test("a change of a group is checked for every node that inherits from it, and r
     ],
   );
   assert.equal(directory.group("rack1"), before);
-  assert.deepEqual(await faultsOf(inventory.setNodes({ range: "n1", groups: [] })), [
+  assert.deepEqual(await errorsOf(inventory.setNodes({ range: "n1", groups: [] })), [
     "n1: bonds.bond0.ports: there is no interface eth0; defined interfaces: none; use boot0 for the boot NIC, a position such as onboard/2, or a name declared as in interfaces.NAME.mac=MAC",
     "n1: bonds.bond0.ports: there is no interface eth1; defined interfaces: none; use boot0 for the boot NIC, a position such as onboard/2, or a name declared as in interfaces.NAME.mac=MAC",
   ]);
@@ -146,13 +146,13 @@ test("groups that inherit from themselves, from nobody, or are still inherited f
   t.after(() => database.close());
   await inventory.addGroup({ name: "a" });
   await inventory.addGroup({ name: "b", groups: ["a"] });
-  assert.deepEqual(await faultsOf(inventory.setGroup({ name: "a", groups: ["b"] })), [
+  assert.deepEqual(await errorsOf(inventory.setGroup({ name: "a", groups: ["b"] })), [
     "group a: groups: inherits from itself: a > b > a",
   ]);
-  assert.deepEqual(await faultsOf(inventory.setGroup({ name: "a", groups: ["nosuch"] })), [
+  assert.deepEqual(await errorsOf(inventory.setGroup({ name: "a", groups: ["nosuch"] })), [
     "group a: groups: there is no group nosuch",
   ]);
-  assert.deepEqual(await faultsOf(inventory.addGroup({ name: "c", groups: ["c"] })), [
+  assert.deepEqual(await errorsOf(inventory.addGroup({ name: "c", groups: ["c"] })), [
     "group c: groups: inherits from itself: c > c",
   ]);
   await assert.rejects(inventory.removeGroup({ name: "a" }), /the group a is still a parent of @b/);
@@ -210,7 +210,7 @@ test("what is in files is in no line, and in no answer where it is a secret, who
   const group = directory.group("compute") ?? assert.fail();
   const answer = groupResponse(group, directory.lineage);
   assert.deepEqual(answer.settings?.files, { "/etc/key": { content: "(secret)" } });
-  const faults = await faultsOf(
+  const faults = await errorsOf(
     inventory.setNodes({
       range: "n1",
       settings: ["files./etc/key.content=hunter2", "files./etc/key.mode=x"],
@@ -268,7 +268,7 @@ test("flags as people write them", async () => {
   assert.equal(await edit({ root: "ram" }, [], ["root"]), undefined);
 });
 
-test("faults of flags, all of them, with what was written", async () => {
+test("errors of flags, all of them, with what was written", async () => {
   const { faults } = await tryEdit(undefined, {
     settings: [
       "bonds.bond0.mode=fast",
@@ -357,7 +357,7 @@ test("an address that is another's by a setting cannot be a node's own", async (
   const settings = [...twoPorts, "interfaces.eth1.addresses=10.0.1.50/24"];
   await inventory.addNodes({ range: "n1", settings });
   await inventory.addNodes({ range: "n2" });
-  assert.deepEqual(await faultsOf(inventory.setNodes({ range: "n2", ip: "10.0.1.50" })), [
+  assert.deepEqual(await errorsOf(inventory.setNodes({ range: "n2", ip: "10.0.1.50" })), [
     "n1: interfaces.eth1.addresses: 10.0.1.50 would be assigned to more than one node: n[1-2]",
   ]);
 });

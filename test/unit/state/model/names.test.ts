@@ -13,7 +13,7 @@ import {
   parseReference,
 } from "../../../../server/state/model/image-reference.ts";
 import { isNodeName } from "../../../../server/state/model/node.ts";
-import { linkNameFault } from "../../../../server/state/model/settings/words.ts";
+import { linkNameError } from "../../../../server/state/model/settings/words.ts";
 import { createTemplates } from "../../../../server/base/template/engine.ts";
 
 /** Generates fragments of names, mixed with path separators and other special characters. */
@@ -54,7 +54,7 @@ const isAccepted: Readonly<Record<string, (name: string) => boolean>> = {
   "an image": isImageName,
   "a version": isVersionName,
   "a tag": isTagName,
-  "a link": (name) => linkNameFault(name) === undefined,
+  "a link": (name) => linkNameError(name) === undefined,
   "an image's definition": (name) => accepts(() => parseDefinition(definition(name), "image.yaml")),
 };
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  bootFaults,
+  bootErrors,
   bootMethod,
   bootScript,
   checkBootPorts,
@@ -51,12 +51,12 @@ test("its iPXE looks for each port by its MAC, in order, and starts the machine 
   assert.equal(lines.at(-2), "reboot");
 });
 
-test("what the firmware cannot boot from is refused with every fault", () => {
-  assert.deepEqual(bootFaults(cabinet("znyx/1")), []);
-  assert.equal(bootFaults(cabinet("znyx/1", "onboard/9")).length, 1);
-  assert.match(bootFaults(cabinet("znyx/1", "znyx/2"))[0]?.message ?? "", /one ZNYX NIC at a time/);
+test("what the firmware cannot boot from is refused with every error", () => {
+  assert.deepEqual(bootErrors(cabinet("znyx/1")), []);
+  assert.equal(bootErrors(cabinet("znyx/1", "onboard/9")).length, 1);
+  assert.match(bootErrors(cabinet("znyx/1", "znyx/2"))[0]?.message ?? "", /one ZNYX NIC at a time/);
   const uefi = buildHardware(cabinetHardware({ firmware: "uefi", bootPorts: ["znyx/2"] }), 1);
-  assert.match(bootFaults(uefi)[0]?.message ?? "", /UEFI firmware \(EDK2\) has no driver/);
+  assert.match(bootErrors(uefi)[0]?.message ?? "", /UEFI firmware \(EDK2\) has no driver/);
   assert.throws(
     () => checkBootPorts("n001", uefi),
     (error) => error instanceof AppError && error.code === "invalid" && error.faults?.length === 1,

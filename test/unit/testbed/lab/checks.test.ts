@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   checkLab,
-  labFaults,
+  labErrors,
   type LabNeeds,
   type LabHost,
   parseAvailableMiB,
@@ -32,15 +32,15 @@ const good: LabHost = {
   availableMiB: 8000,
 };
 
-test("a machine with everything has no fault", () => {
-  assert.deepEqual(labFaults(needs, good), []);
+test("a machine with everything has no error", () => {
+  assert.deepEqual(labErrors(needs, good), []);
 });
 
 test("swtpm is needed only for machines with a TPM", () => {
   const without: LabHost = { ...good, findProgram: (name) => (name === "swtpm" ? undefined : name) };
-  assert.deepEqual(labFaults(needs, without), []);
+  assert.deepEqual(labErrors(needs, without), []);
   const machines = machinesOf({ ...plainHardware("bios"), tpm: true });
-  assert.deepEqual(labFaults({ ...needs, machines }, without).map(errorLocation), ["swtpm"]);
+  assert.deepEqual(labErrors({ ...needs, machines }, without).map(errorLocation), ["swtpm"]);
 });
 
 test("everything that is missing is told at once", () => {
@@ -50,7 +50,7 @@ test("everything that is missing is told at once", () => {
     findProgram: () => undefined,
     availableMiB: 100,
   };
-  const faults = labFaults({ ...needs, findImage: () => undefined }, bad);
+  const faults = labErrors({ ...needs, findImage: () => undefined }, bad);
   const places = faults.map(errorLocation);
   for (const place of [
     "user",
@@ -76,7 +76,7 @@ test("everything that is missing is told at once", () => {
 });
 
 test("the hint names the store and the image without its version", () => {
-  const [fault] = labFaults(
+  const [fault] = labErrors(
     { ...needs, image: "debian-13@20260101-abc", imageStore: "/srv/images", findImage: () => undefined },
     good,
   );
@@ -86,8 +86,8 @@ test("the hint names the store and the image without its version", () => {
 test("an image that lacks a machine's architecture is refused with the command that builds it", () => {
   const findImage: LabNeeds["findImage"] = (_store, _reference, architecture) =>
     architecture === "arm64" ? undefined : image;
-  assert.deepEqual(labFaults({ ...needs, findImage }, good), []);
-  const faults = labFaults(
+  assert.deepEqual(labErrors({ ...needs, findImage }, good), []);
+  const faults = labErrors(
     { ...needs, machines: machinesOf(plainHardware("bios"), armUefi), findImage },
     good,
   );
@@ -105,7 +105,7 @@ test("arm64 machines need their own QEMU and firmware, and none of a PC's", () =
     findProgram: (name) => (name.startsWith("qemu") ? undefined : name),
   };
   const packagesFor = (...wanted: WantedHardware[]): (string | undefined)[] =>
-    labFaults({ ...needs, machines: machinesOf(...wanted) }, bare).map(({ message }) =>
+    labErrors({ ...needs, machines: machinesOf(...wanted) }, bare).map(({ message }) =>
       message.split(" ").at(-1),
     );
   assert.deepEqual(packagesFor(armUefi), ["qemu-system-arm", "qemu-efi-aarch64"]);
@@ -114,7 +114,7 @@ test("arm64 machines need their own QEMU and firmware, and none of a PC's", () =
 
 test("memory is counted for each machine", () => {
   const places = (machines: number): string[] =>
-    labFaults(
+    labErrors(
       { ...needs, machines: machinesOf(...Array.from({ length: machines }, () => plainHardware("bios"))) },
       { ...good, availableMiB: 2000 },
     ).map(errorLocation);

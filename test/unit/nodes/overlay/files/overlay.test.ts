@@ -330,7 +330,7 @@ describe("files of a node", () => {
     assert.equal(lines("/etc/ssh/ssh_known_hosts"), 10_000);
   });
 
-  it("are refused, with every fault, when something would end up where it does not belong", () => {
+  it("are refused, with every error, when something would end up where it does not belong", () => {
     const node = nodes[0] ?? assert.fail();
     const bad = inputOf({
       node: { ...node, name: "../../etc", machineId: "short" },

@@ -25,8 +25,8 @@ function isBufferText(value: unknown): value is { data: number[] } {
   return (Object(value) as { type?: unknown }).type === "Buffer";
 }
 
-/** Faults as they are printed, the file being `c.yaml`. */
-function faultsOf(text: string): string[] {
+/** Errors as they are printed, the file being `c.yaml`. */
+function errorsOf(text: string): string[] {
   try {
     const read = readCluster(text, "c.yaml");
     checkFaults("c.yaml", read.faults);
@@ -106,8 +106,8 @@ const told = [
 ];
 
 describe("a faulty cluster file", () => {
-  it("is told of all its faults at once, each with its line and column, in the order of the text", () => {
-    assert.deepEqual(faultsOf(faulty), told);
+  it("is told of all its errors at once, each with its line and column, in the order of the text", () => {
+    assert.deepEqual(errorsOf(faulty), told);
   });
 
   for (const { text, faults } of [
@@ -124,13 +124,13 @@ describe("a faulty cluster file", () => {
     },
   ]) {
     it(`${JSON.stringify(text)} is refused`, () => {
-      assert.deepEqual(faultsOf(text), faults);
+      assert.deepEqual(errorsOf(text), faults);
     });
   }
 
   it("names a no-break space or a code fence as the cause", () => {
-    assert.match(faultsOf("version:\u00A01\nnodes: {}\n").join(), /no-break space/);
-    assert.match(faultsOf("```yaml\nversion: 1\n```\n").join(), /code fence/);
+    assert.match(errorsOf("version:\u00A01\nnodes: {}\n").join(), /no-break space/);
+    assert.match(errorsOf("```yaml\nversion: 1\n```\n").join(), /code fence/);
   });
 
   it("of aliases that make more and more of themselves is refused and not followed", () => {
@@ -139,10 +139,10 @@ describe("a faulty cluster file", () => {
       (_, at) => `a${at + 1}: &a${at + 1} [${Array.from({ length: 9 }, () => `*a${at}`).join(", ")}]`,
     );
     const text = ["version: 1", "a0: &a0 [x]", ...levels].join("\n");
-    assert.match(faultsOf(text).join(), /alias/i);
+    assert.match(errorsOf(text).join(), /alias/i);
   });
 
-  it("ends in nothing but faults, whatever is in it", () => {
+  it("ends in nothing but errors, whatever is in it", () => {
     const damaged = fc
       .tuple(
         fc.nat(faulty.length),
@@ -154,7 +154,7 @@ describe("a faulty cluster file", () => {
       )
       .map(([at, length, insert]) => faulty.slice(0, at) + insert + faulty.slice(at + length));
     fc.assert(
-      fc.property(damaged, (text) => assert.ok(Array.isArray(faultsOf(text)))),
+      fc.property(damaged, (text) => assert.ok(Array.isArray(errorsOf(text)))),
       { numRuns: 500 },
     );
   });

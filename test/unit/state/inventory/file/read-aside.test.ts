@@ -15,7 +15,7 @@ nodes:
 `;
 const found: readonly ValidationError[] = [{ path: ["node", "n2", "ip"], message: "is taken" }];
 
-async function faultsOf(check: () => unknown): Promise<readonly ValidationError[]> {
+async function errorsOf(check: () => unknown): Promise<readonly ValidationError[]> {
   try {
     await check();
   } catch (error) {
@@ -32,17 +32,17 @@ describe("cluster file that is read in a thread of its own", () => {
     await check([]);
   });
 
-  it("has its faults at the same places, those that are found later, too", async () => {
+  it("has its errors at the same places, those that are found later, too", async () => {
     for (const text of [sound, sound.replace("10.0.1.99", "10.0.1"), "version: 2\nnodes: [1]\n", "{", ""]) {
       const { check } = await readClusterAside(text, "c.yaml");
       const { faults, placed } = readCluster(text, "c.yaml");
       for (const more of [[], found]) {
-        const here = await faultsOf(() => checkFaults("c.yaml", [...faults, ...more.map(placed)]));
-        assert.deepEqual(await faultsOf(() => check(more)), here);
+        const here = await errorsOf(() => checkFaults("c.yaml", [...faults, ...more.map(placed)]));
+        assert.deepEqual(await errorsOf(() => check(more)), here);
       }
     }
     const { check } = await readClusterAside(sound, "c.yaml");
-    assert.deepEqual(await faultsOf(() => check(found)), [
+    assert.deepEqual(await errorsOf(() => check(found)), [
       { source: "c.yaml:5:40", path: ["nodes", "n[1-3]", "ip"], message: "n2: is taken" },
     ]);
   });

@@ -23,13 +23,13 @@ function nodeOf(index: number, settings: Settings | undefined, ...groups: string
   };
 }
 
-function faultsIn(nodes: readonly CheckedNode[], ...groups: Group[]): string[] {
+function errorsIn(nodes: readonly CheckedNode[], ...groups: Group[]): string[] {
   return storedErrors(validateInventory({ groups, nodes, site: testSite })).map(formatError);
 }
 
-/** The faults of one node with these settings, without its name. */
-function faultsOf(settings: Settings): string[] {
-  return faultsIn([nodeOf(1, settings)]).map((fault) => fault.replace("n001: ", ""));
+/** The errors of one node with these settings, without its name. */
+function errorsOf(settings: Settings): string[] {
+  return errorsIn([nodeOf(1, settings)]).map((fault) => fault.replace("n001: ", ""));
 }
 
 const ports = {
@@ -43,10 +43,10 @@ const selected = {
   three: { bus: "scsi" as const, size: "18GB", count: 3 },
 };
 
-test("what is right has no faults", () => {
-  assert.deepEqual(faultsOf({}), []);
+test("what is right has no errors", () => {
+  assert.deepEqual(errorsOf({}), []);
   assert.deepEqual(
-    faultsOf({
+    errorsOf({
       interfaces: { ...ports, mgmt: { mac: "52:54:00:00:00:01" } },
       bonds: {
         bond0: { pairs: [["eth0", "eth1"]], options: { miimon: 100, primary: "eth1" }, mtu: 9000 },
@@ -73,14 +73,14 @@ test("what is right has no faults", () => {
 
 test("port selects one of several NICs at a PCI address", () => {
   const pci = "0000:03:00.0";
-  assert.deepEqual(faultsOf({ interfaces: { a: { pci }, b: { pci, port: 2 }, c: { pci, port: 1 } } }), [
+  assert.deepEqual(errorsOf({ interfaces: { a: { pci }, b: { pci, port: 2 }, c: { pci, port: 1 } } }), [
     `interfaces.c: refers to the same NIC as a: ${pci}`,
   ]);
 });
 
 test("ports of bonds and bridges", () => {
   assert.deepEqual(
-    faultsOf({
+    errorsOf({
       interfaces: {
         ...ports,
         both: { mac: "52:54:00:00:00:01", pci: "0000:00:03.0" },
@@ -114,7 +114,7 @@ test("ports of bonds and bridges", () => {
 
 test("a port is named once, and has neither addresses nor VLANs beside its bond", () => {
   assert.deepEqual(
-    faultsOf({
+    errorsOf({
       interfaces: {
         ...ports,
         twin: { card: "onboard", port: 1 },
@@ -138,7 +138,7 @@ test("a port is named once, and has neither addresses nor VLANs beside its bond"
 
 test("VLANs without a parent or on another VLAN, and links that are made of themselves", () => {
   assert.deepEqual(
-    faultsOf({
+    errorsOf({
       interfaces: ports,
       vlans: {
         v1: {},
@@ -162,7 +162,7 @@ test("VLANs without a parent or on another VLAN, and links that are made of them
 });
 
 test("a bond's options are the driver's, and fit its mode and one another", () => {
-  const faults = faultsOf({
+  const faults = errorsOf({
     interfaces: ports,
     bonds: {
       bond0: {
@@ -178,7 +178,7 @@ test("a bond's options are the driver's, and fit its mode and one another", () =
     assert.ok(places.has(`bonds.bond0.options.${option}`), option);
   assert.ok(places.has("bonds.bond0.lacpFallback"));
   assert.deepEqual(
-    faultsOf({ interfaces: ports, bonds: { bond0: { ports: ["eth0"], options: { primary: "eth1" } } } }).map(
+    errorsOf({ interfaces: ports, bonds: { bond0: { ports: ["eth0"], options: { primary: "eth1" } } } }).map(
       (fault) => fault.split(": ")[0],
     ),
     ["bonds.bond0.options.primary"],
@@ -189,16 +189,16 @@ test("LACP on every port leaves firmware none, unless the switch is said to help
   const two = { eth0: ports.eth0, eth1: ports.eth1 };
   const bond = { ports: ["eth0", "eth1"], mode: "802.3ad" as const };
   assert.match(
-    faultsOf({ interfaces: two, bonds: { bond0: bond } })[0] ?? "",
+    errorsOf({ interfaces: two, bonds: { bond0: bond } })[0] ?? "",
     /^bonds\.bond0\.mode: .*lacpFallback: true/,
   );
-  assert.deepEqual(faultsOf({ interfaces: two, bonds: { bond0: { ...bond, lacpFallback: true } } }), []);
-  assert.deepEqual(faultsOf({ interfaces: ports, bonds: { bond0: bond } }), [], "eth2 is left to boot by");
+  assert.deepEqual(errorsOf({ interfaces: two, bonds: { bond0: { ...bond, lacpFallback: true } } }), []);
+  assert.deepEqual(errorsOf({ interfaces: ports, bonds: { bond0: bond } }), [], "eth2 is left to boot by");
 });
 
 test("addresses that a machine cannot have, and routes that leave its networks", () => {
   assert.deepEqual(
-    faultsOf({
+    errorsOf({
       interfaces: {
         eth0: { ...ports.eth0, addresses: ["dhcp", "none"] },
         eth1: {
@@ -231,7 +231,7 @@ test("addresses that a machine cannot have, and routes that leave its networks",
 test("no link has a larger MTU than what it lies on", () => {
   const eth1 = { ...ports.eth1, mtu: 9000 };
   assert.deepEqual(
-    faultsOf({
+    errorsOf({
       interfaces: { ...ports, eth1 },
       vlans: {
         v1: { parent: "eth1", id: 1 },
@@ -249,24 +249,24 @@ test("no link has a larger MTU than what it lies on", () => {
 });
 
 test("the node's own address is on some link, and its ports are its own", () => {
-  const faults = faultsOf({ interfaces: { eth0: { mac: "52:54:00:00:00:99", addresses: ["10.2.0.1/24"] } } });
+  const faults = errorsOf({ interfaces: { eth0: { mac: "52:54:00:00:00:99", addresses: ["10.2.0.1/24"] } } });
   assert.deepEqual(faults, [
     "interfaces.eth0.mac: 52:54:00:00:00:99 is not one of the node's MAC addresses; add it with --add-mac",
   ]);
   assert.deepEqual(
-    faultsOf({ interfaces: { eth0: { mac: "52:54:00:00:00:01", addresses: ["10.2.0.1/24"] } } }),
+    errorsOf({ interfaces: { eth0: { mac: "52:54:00:00:00:01", addresses: ["10.2.0.1/24"] } } }),
     [
       "interfaces.eth0.addresses: no interface has the node's inventory address; on one interface, bond, VLAN or bridge, add dhcp to addresses or leave addresses unset",
     ],
   );
   assert.deepEqual(
-    faultsOf({ interfaces: { eth0: { mac: "52:54:00:00:00:01", addresses: ["10.0.1.11/24"] } } }),
+    errorsOf({ interfaces: { eth0: { mac: "52:54:00:00:00:01", addresses: ["10.0.1.11/24"] } } }),
     [],
   );
 });
 
 test("arrays too small for their level, disks used twice, sizes that do not add up", () => {
-  const faults = (settings: Settings): string[] => faultsOf({ disks: selected, ...settings });
+  const faults = (settings: Settings): string[] => errorsOf({ disks: selected, ...settings });
   assert.deepEqual(
     faults({
       arrays: {
@@ -322,7 +322,7 @@ test("file systems and swap can share a disk if each has a size", () => {
   const disks = { ssd: { bus: "nvme", size: "100GB" }, b: { serial: "b" } } as const;
   const on = { disk: "ssd" };
   const faults = (...sizes: (string | undefined)[]): string[] =>
-    faultsOf({
+    errorsOf({
       disks,
       filesystems: Object.fromEntries(sizes.map((size, index) => [`/f${index}`, { on, type: "ext4", size }])),
     });
@@ -338,7 +338,7 @@ test("file systems and swap can share a disk if each has a size", () => {
   assert.match(faults(...Array(17).fill("1GB")).join(), /f16.on: a disk can hold at most 16 file systems/);
 
   const beside = (filesystems: Settings["filesystems"]): string[] =>
-    faultsOf({ disks, arrays: { md: { level: 1, disks: ["ssd", "b"], size: "rest" } }, filesystems });
+    errorsOf({ disks, arrays: { md: { level: 1, disks: ["ssd", "b"], size: "rest" } }, filesystems });
   assert.deepEqual(beside({ swap: { on, type: "swap", size: "8GB" } }), []);
   assert.deepEqual(beside({ md: { on, type: "swap", size: "8GB" } }), [
     "filesystems.md: an array is also named md; choose another name",
@@ -350,7 +350,7 @@ test("file systems and swap can share a disk if each has a size", () => {
 
 test("selectors that mean nothing, or the same disk", () => {
   assert.deepEqual(
-    faultsOf({
+    errorsOf({
       disks: {
         any: { count: 2 },
         a: { serial: "a", count: 2 },
@@ -370,7 +370,7 @@ test("selectors that mean nothing, or the same disk", () => {
 
 test("file systems: one on each array and disk, not over what the system needs", () => {
   assert.deepEqual(
-    faultsOf({
+    errorsOf({
       disks: selected,
       arrays: { m: { level: 1, disks: ["a", "b"] } },
       filesystems: {
@@ -411,7 +411,7 @@ test("file systems: one on each array and disk, not over what the system needs",
 
 test("files and services that would keep a node from its head", () => {
   assert.deepEqual(
-    faultsOf({
+    errorsOf({
       disks: selected,
       filesystems: { "/data": { on: { disk: "a" }, type: "ext4" } },
       files: {
@@ -442,7 +442,7 @@ test("files and services that would keep a node from its head", () => {
   );
 });
 
-test("a group's fault is told once, as the group's, with the nodes that have it", () => {
+test("a group's error is told once, as the group's, with the nodes that have it", () => {
   const rack: Group = {
     name: "rack1",
     kernelArguments: [],
@@ -456,11 +456,11 @@ test("a group's fault is told once, as the group's, with the nodes that have it"
   };
   const nodes = [1, 2, 3].map((index) => nodeOf(index, undefined, "compute"));
   const right = nodeOf(4, { bonds: { bond0: null } }, "compute");
-  assert.deepEqual(faultsIn([...nodes, right], compute, rack), [
+  assert.deepEqual(errorsIn([...nodes, right], compute, rack), [
     "group rack1: bonds.bond0.ports: there is no interface eth9; defined interfaces: eth0, eth1, eth2; use boot0 for the boot NIC, a position such as onboard/2, or a name declared as in interfaces.NAME.mac=MAC (n[001-003])",
   ]);
   const own = [1, 2].map((index) => nodeOf(index, { bonds: { bond0: { ports: ["eth8"] } } }, "compute"));
-  assert.deepEqual(faultsIn(own, compute, rack), [
+  assert.deepEqual(errorsIn(own, compute, rack), [
     "n[001-002]: bonds.bond0.ports: there is no interface eth8; defined interfaces: eth0, eth1, eth2; use boot0 for the boot NIC, a position such as onboard/2, or a name declared as in interfaces.NAME.mac=MAC",
   ]);
 });
@@ -468,11 +468,11 @@ test("a group's fault is told once, as the group's, with the nodes that have it"
 test("one address for two nodes, whoever says it", () => {
   const eth1 = { eth0: ports.eth0, eth1: { ...ports.eth1, addresses: ["10.2.0.1/24"] } };
   const group: Group = { name: "g", kernelArguments: [], settings: { interfaces: eth1 } };
-  assert.deepEqual(faultsIn([nodeOf(1, undefined, "g"), nodeOf(2, undefined, "g")], group), [
+  assert.deepEqual(errorsIn([nodeOf(1, undefined, "g"), nodeOf(2, undefined, "g")], group), [
     "group g: interfaces.eth1.addresses: 10.2.0.1 would be assigned to more than one node: n[001-002] (n[001-002])",
   ]);
   const theirs = { eth0: ports.eth0, eth1: { ...ports.eth1, addresses: ["10.0.1.12/24"] } };
-  assert.deepEqual(faultsIn([nodeOf(1, { interfaces: theirs }), nodeOf(2, undefined)]), [
+  assert.deepEqual(errorsIn([nodeOf(1, { interfaces: theirs }), nodeOf(2, undefined)]), [
     "n001: interfaces.eth1.addresses: 10.0.1.12 would be assigned to more than one node: n[001-002]",
   ]);
 });
@@ -480,7 +480,7 @@ test("one address for two nodes, whoever says it", () => {
 test("groups: loops by name, parents that are not there", () => {
   const group = (name: string, ...groups: string[]): Group => ({ name, groups, kernelArguments: [] });
   assert.deepEqual(
-    faultsIn(
+    errorsIn(
       [nodeOf(1, undefined, "none")],
       group("a", "b"),
       group("b", "c"),
@@ -495,7 +495,7 @@ test("groups: loops by name, parents that are not there", () => {
   );
 });
 
-test("whatever the settings, checking ends, throws nothing, and each fault has an owner and a place that says something", () => {
+test("whatever the settings, checking ends, throws nothing, and each error has an owner and a place that says something", () => {
   const names = ["a", "b", "c"];
   const groups = fc.tuple(...names.map(() => fc.tuple(anySettings, fc.subarray(names)))).map((all) =>
     all.map(([settings, parents], index): Group => ({
@@ -551,12 +551,12 @@ test("a port that no bond is said to have is left to boot by; of 31 bits both ad
   const bonds = { bond0: { ports: ["eth0"], mode: "802.3ad" as const } };
   const byMac = { interfaces: { eth0: { mac: "52:54:00:00:00:01" } }, bonds };
   const node = nodeOf(1, byMac);
-  assert.equal(faultsIn([node]).length, 1);
-  assert.deepEqual(faultsIn([{ ...node, macs: [...node.macs, "52:54:00:00:00:77" as Mac] }]), []);
+  assert.equal(errorsIn([node]).length, 1);
+  assert.deepEqual(errorsIn([{ ...node, macs: [...node.macs, "52:54:00:00:00:77" as Mac] }]), []);
   const eth1 = { ...ports.eth1, addresses: ["10.4.0.0/31"] };
-  assert.deepEqual(faultsOf({ interfaces: { eth0: ports.eth0, eth1 } }), []);
+  assert.deepEqual(errorsOf({ interfaces: { eth0: ports.eth0, eth1 } }), []);
   const own = { eth0: { ...ports.eth0, addresses: ["10.0.1.11/24"] } };
-  assert.deepEqual(faultsIn([nodeOf(1, { interfaces: own }), nodeOf(2, { interfaces: own })]), [
+  assert.deepEqual(errorsIn([nodeOf(1, { interfaces: own }), nodeOf(2, { interfaces: own })]), [
     "n002: interfaces.eth0.addresses: 10.0.1.11 would be assigned to more than one node: n[001-002]",
   ]);
 });

@@ -2,7 +2,7 @@ import { AppError, type ValidationError } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import { atOnce, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import { compileTemplate, templateText } from "../../base/template/engine.ts";
-import { definitionFaults } from "../../nodes/image/definition-faults.ts";
+import { definitionErrors } from "../../nodes/image/definition-errors.ts";
 import { secretTemplateError } from "../../nodes/overlay/files/custom-files.ts";
 import { siteDialect } from "../../nodes/overlay/files/site-dialect.ts";
 import {
@@ -14,21 +14,21 @@ import {
 } from "../../state/model/site-files.ts";
 import type { Group } from "../../state/model/node.ts";
 import { secretPathsOf } from "../../state/model/settings/secret-files.ts";
-import { pathFaults, unpackDefinitions } from "../../state/site-files/tree.ts";
-import { slurmFileFaults } from "../../workload/slurm/site-check.ts";
+import { pathErrors, unpackDefinitions } from "../../state/site-files/tree.ts";
+import { slurmFileErrors } from "../../workload/slurm/site-check.ts";
 import { templateUses } from "./shown-changes.ts";
 
 /** The nodes and groups of a site, whose files mark templates as secret. */
 type Owners = readonly Pick<Group, "settings">[];
 
 /** Returns the errors of a checkout that can be found without a head or an image. `checkedOut` is the place of its `images.d`. */
-export function siteFileFaults(files: SiteFiles, owners: Owners, checkedOut: string): ValidationError[] {
-  const faults = layoutFaults(files);
-  return faults.length > 0 ? faults : atOnce(contentFaults(files, owners, checkedOut));
+export function siteFileErrors(files: SiteFiles, owners: Owners, checkedOut: string): ValidationError[] {
+  const faults = layoutErrors(files);
+  return faults.length > 0 ? faults : atOnce(contentErrors(files, owners, checkedOut));
 }
 
 /** Returns the errors in the paths and the total size. Nothing else may use files that have such errors. */
-export function layoutFaults(files: SiteFiles): ValidationError[] {
+export function layoutErrors(files: SiteFiles): ValidationError[] {
   const bytes = files
     .values()
     .reduce((sum, { base64 = "", link = "" }) => sum + Buffer.byteLength(base64, "base64") + link.length, 0);
@@ -37,10 +37,10 @@ export function layoutFaults(files: SiteFiles): ValidationError[] {
     return [{ path, message: `their size ${exceedsLimit(limits.siteBytes, "bytes")}` }];
   if (files.size > limits.siteFiles)
     return [{ path, message: `their number ${exceedsLimit(limits.siteFiles, "files")}` }];
-  return pathFaults(files);
+  return pathErrors(files);
 }
 
-export function* contentFaults(
+export function* contentErrors(
   files: SiteFiles,
   owners: Owners,
   checkedOut?: string,
@@ -48,13 +48,13 @@ export function* contentFaults(
   const uses = yield* templateUses([{ groups: () => owners, nodes: () => [] }], secretPathsOf(owners));
   const templates = [...files.values()].filter(({ path }) => kindOf(path) === "template");
   return [
-    ...(yield* mapInSteps(templates, (entry) => templateFaults(entry, uses.get(entry.path) === true))).flat(),
-    ...slurmFileFaults(files),
+    ...(yield* mapInSteps(templates, (entry) => templateErrors(entry, uses.get(entry.path) === true))).flat(),
+    ...slurmFileErrors(files),
     ...imageFaults(files, checkedOut),
   ];
 }
 
-function templateFaults(entry: SiteEntry, isSecret: boolean): readonly ValidationError[] {
+function templateErrors(entry: SiteEntry, isSecret: boolean): readonly ValidationError[] {
   try {
     compileTemplate(templateText(bytesOf(entry), entry.path), entry.path, siteDialect);
     return [];
@@ -72,11 +72,11 @@ function imageFaults(files: SiteFiles, checkedOut: string | undefined): Validati
     .map((source) => ({ source, path: [], message: "a definition must be named images.d/NAME/image.yaml" }));
   const names = definedImages(files);
   if (names.length === 0) return misnamed;
-  const faultsIn = (directory: string): ValidationError[] => [
+  const errorsIn = (directory: string): ValidationError[] => [
     ...misnamed,
-    ...names.flatMap((name) => definitionFaults(directory, name)),
+    ...names.flatMap((name) => definitionErrors(directory, name)),
   ];
-  if (checkedOut !== undefined) return faultsIn(checkedOut);
+  if (checkedOut !== undefined) return errorsIn(checkedOut);
   using definitions = unpackDefinitions(files.values());
-  return faultsIn(definitions.path);
+  return errorsIn(definitions.path);
 }

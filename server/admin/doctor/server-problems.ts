@@ -14,7 +14,7 @@ export type ServerName = (typeof serverNames)[number];
  * Returns the missing program or the occupied port that keeps a server from starting. Binds its ports briefly. A missing chronyd
  * does not count, because the NTP server starts as soon as an image has one.
  */
-export async function startObstacle(
+export async function startProblem(
   server: ServerName,
   config: Config,
   searchPath: string,
@@ -59,7 +59,7 @@ export async function reasonToStayOff(
   if (server === "nat" && router !== undefined) return "the nodes have a router";
   if (server === "nat" && (await hasDefaultRoute(config.interface)))
     return `${config.interface} has the head's default route, so its network already has a router`;
-  const obstacle = await startObstacle(server, config, searchPath);
+  const obstacle = await startProblem(server, config, searchPath);
   return obstacle === undefined ? undefined : `${obstacle.message} (try: ${obstacle.hint})`;
 }
 

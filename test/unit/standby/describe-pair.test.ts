@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { describePair } from "../../../server/standby/findings.ts";
+import { describePair } from "../../../server/standby/describe-pair.ts";
 import type { Observation } from "../../../server/standby/machine.ts";
 import type { HeadReport, MemberStatus } from "../../../server/state/model/member.ts";
 import type { HeadsResponse } from "../../../server/state/model/responses/heads.ts";

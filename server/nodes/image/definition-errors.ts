@@ -6,7 +6,7 @@ import { isDerivedDefinition, readDerivedDefinition } from "./edit/derived-defin
 import { checkDefinedName } from "./recipe.ts";
 
 /** Parses one definition in a site's `images.d`. The errors name files by their paths in the site. */
-export function definitionFaults(definitions: string, name: string): ValidationError[] {
+export function definitionErrors(definitions: string, name: string): ValidationError[] {
   const directory = join(definitions, name);
   const source = `images.d/${name}/image.yaml`;
   if (!isImageName(name))

@@ -8,7 +8,7 @@ import { AppError, messageOf } from "../lib/errors.ts";
  *     "domain" not defined in [object Object] - 2:14
  *     if doesn't match each - 2:3
  */
-export function templateFault(error: unknown, place: string): AppError {
+export function templateError(error: unknown, place: string): AppError {
   const { line, message } = readMessage(messageOf(error));
   return new AppError("invalid", `cannot render the template ${place}`, {
     faults: [{ source: line === undefined ? place : `${place}:${line}`, path: [], message }],

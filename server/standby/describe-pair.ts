@@ -131,7 +131,9 @@ function machineProblems({ id, name, address, seat }: RosterMember, facts: PairF
       ? onlyMemberHint
       : `check the free space and read the log on ${name}; if its etcd data is lost or damaged, remove the member and join it again`;
     problems.push(
-      etcd.problem === stalledMessage ? stalledFinding(name) : blocking(`${name}: ${etcd.problem}`, hint),
+      etcd.problem === stalledMessage
+        ? stalledMemberProblem(name)
+        : blocking(`${name}: ${etcd.problem}`, hint),
     );
   }
   if (Math.abs(clockOffsetMs) > maxClockOffsetMs)
@@ -159,7 +161,7 @@ function headProblems({ name, role, state, votes }: MemberResponse, status: Memb
   return report?.warning === undefined ? [] : [{ message: `${name}: ${report.warning}`, blocks: false }];
 }
 
-export function stalledFinding(name: string): PairProblem {
+export function stalledMemberProblem(name: string): PairProblem {
   return blocking(`${name}: ${stalledMessage}`, `check whether the disk of ${name} hangs or is overloaded`);
 }
 

@@ -7,14 +7,14 @@ import { expandHostList, isDefaultsName, type Pairs, parseConf } from "./conf-sy
 import { pluginDirectories, type SlurmImageRoot } from "./installation.ts";
 
 /** Finds unknown nodes in partitions, and names that are defined twice. `candidates` are the `members` and the nodes that may join. */
-export function nameFaults(
+export function nameErrors(
   conf: string,
   candidates: readonly string[],
   members: readonly string[],
 ): ValidationError[] {
   const known = new Set([...candidates, ...namesIn(parseConf(conf).records, "nodename", "nodeset")]);
   const defined = { nodename: new Set(members), partitionname: new Set<string>() };
-  return lineFaults("slurm.conf", conf, (line) => {
+  return lineErrors("slurm.conf", conf, (line) => {
     const { records } = parseConf(line);
     for (const [key, names] of Object.entries(defined)) {
       for (const name of namesIn(records, key)) {
@@ -37,7 +37,7 @@ function namesIn(records: readonly Pairs[], ...keys: string[]): string[] {
 }
 
 /** Finds plugins such as sched/backfill that none of the images has. */
-export function pluginFaults(conf: string, images: readonly SlurmImageRoot[]): ValidationError[] {
+export function pluginErrors(conf: string, images: readonly SlurmImageRoot[]): ValidationError[] {
   const files = images
     .flatMap(({ root, architecture }) =>
       pluginDirectories(architecture).flatMap((each) => resolveInside(root, each) ?? []),
@@ -50,7 +50,7 @@ export function pluginFaults(conf: string, images: readonly SlurmImageRoot[]): V
       return false;
     return !files.includes(`${family}_${name}.so`);
   };
-  return lineFaults("slurm.conf", conf, (line) => {
+  return lineErrors("slurm.conf", conf, (line) => {
     const plugins = [...parseConf(line).settings].flatMap(([key, value]) =>
       /(?:type|plugin)s?$/.test(key) ? value.split(",") : [],
     );
@@ -59,7 +59,7 @@ export function pluginFaults(conf: string, images: readonly SlurmImageRoot[]): V
   });
 }
 
-export function lineFaults(
+export function lineErrors(
   file: string,
   conf: string,
   errorIn: (line: string) => string | undefined,
