@@ -1,16 +1,16 @@
 import type { ClockStepListener } from "../base/lib/clock.ts";
 import type { Core } from "./core.ts";
-
-/** The listeners outside the core. Only a running head has them, and its configuration may omit a DHCP server. */
-type Servers = Partial<
-  Record<"rateLimiters" | "managementDhcp" | "dhcp" | "dhcp6" | "proxyDhcp", ClockStepListener | undefined>
->;
+import type { Servers } from "./servers.ts";
 
 /**
  * Lists the objects that move their times after a step of the system clock (docs/design/clocks.md).
- * Each passes the step on to the objects that it owns.
+ * Each passes the step on to the objects that it owns. Only a running head has the last two arguments.
  */
-export function clockStepListeners(core: Core, servers: Servers = {}): ClockStepListener[] {
+export function clockStepListeners(
+  core: Core,
+  servers?: Servers,
+  running?: ClockStepListener,
+): ClockStepListener[] {
   return [
     core.tracker,
     core.nodeChecks,
@@ -23,10 +23,11 @@ export function clockStepListeners(core: Core, servers: Servers = {}): ClockStep
     core.useCases.rollouts,
     core.useCases.rack,
     core.useCases.metrics,
-    servers.rateLimiters,
-    servers.managementDhcp,
-    servers.dhcp,
-    servers.dhcp6,
-    servers.proxyDhcp,
+    servers?.rateLimiters,
+    servers?.management.dhcp,
+    servers?.dhcp,
+    servers?.dhcp6,
+    servers?.proxyDhcp,
+    running,
   ].filter((listener) => listener !== undefined);
 }

@@ -1,91 +1,124 @@
 import process from "node:process";
 import { pino } from "pino";
 import { escapeControlsInLines } from "../../common/escape-controls.ts";
+import type { Log } from "../base/lib/log.ts";
+import { WorkMonitor } from "../base/lib/work-monitor.ts";
+import { asProxy, type Config } from "../state/config/config.ts";
+import { parseConfig, readConfigText } from "../state/config/load.ts";
+import type { Restart } from "../state/model/member.ts";
 import { createHead } from "./head.ts";
 import type { HeadFactory } from "./member.ts";
 import { createRole } from "./role.ts";
-import { asProxy, type Config } from "../state/config/config.ts";
-import { parseConfig, readConfigText } from "../state/config/load.ts";
-import type { Log } from "../base/lib/log.ts";
-import { WorkMonitor } from "../base/lib/work-monitor.ts";
-import type { Restart } from "../state/model/member.ts";
 
 /** A request that restarts the head has this long to send its response. */
 const responseMs = 50;
 
+type ServeOptions = {
+  /** Forces proxyDHCP mode, regardless of the configuration. */
+  proxy: boolean;
+  interfaceTimeoutMs: number;
+};
+
 /**
- * Runs the head until SIGTERM, SIGINT or SIGHUP, then shuts it down cleanly. A second signal does not interrupt pending
- * writes. `proxy` forces proxyDHCP mode, regardless of the configuration. A head of a pair serves only while it is the active one.
+ * Runs this machine's role until SIGTERM, SIGINT or SIGHUP, then shuts it down cleanly. The role is a single head, one
+ * head of a pair, or a witness. A head of a pair serves only while it is the active one.
  * @returns the exit status
  * @throws AppError if the head cannot start
  */
 export async function serve(
   configFile: string,
-  { proxy, interfaceTimeoutMs }: { proxy: boolean; interfaceTimeoutMs: number },
+  { proxy, interfaceTimeoutMs }: ServeOptions,
 ): Promise<number> {
-  const logger = pino(
-    { level: process.env["PROVISION_LOG"] ?? "info", hooks: { streamWrite: escapeControlsInLines } },
-    pino.destination({ fd: 1, sync: true }),
-  );
   const workMonitor = new WorkMonitor();
-  const log: Log = Object.assign(logger, { reportsTo: workMonitor });
-  const stopped = Promise.withResolvers<NodeJS.Signals>();
-  const signals: NodeJS.Signals[] = ["SIGTERM", "SIGINT", "SIGHUP"];
-  for (const signal of signals) process.on(signal, () => stopped.resolve(signal));
-  const stopping = new AbortController();
-  void stopped.promise.then((signal) => {
-    log.info({ signal }, "the head is shutting down");
-    return stopping.abort();
-  });
-  const readConfig = (text = readConfigText(configFile)): Config =>
-    proxy ? asProxy(parseConfig(text, configFile)) : parseConfig(text, configFile);
-  // The listener closes the inherited socket when it stops, so only the first head of this process gets it.
-  const apiDescriptors = [inheritedApiSocket()];
+  const log = createLog(workMonitor);
+  const shutdown = watchShutdownSignals(log);
   const searchPath = process.env["PATH"] ?? "";
-  while (!stopping.signal.aborted) {
-    const restarted = Promise.withResolvers<Parameters<Restart>[0]>();
-    const restart: Restart = (between) => void setTimeout(restarted.resolve, responseMs, between);
-    const newHead: HeadFactory = async (config, options) => {
-      const apiDescriptor = apiDescriptors.pop();
-      const head = await createHead(config, {
+  const takeApiSocket = inheritApiSocket();
+
+  function readConfig(text = readConfigText(configFile)): Config {
+    const config = parseConfig(text, configFile);
+    return proxy ? asProxy(config) : config;
+  }
+
+  // A restart repeats this loop in the same process, for example when a single head becomes one of a pair.
+  while (!shutdown.signal.aborted) {
+    const { restart, restartRequested } = watchRestartRequests();
+    const newHead: HeadFactory = (config, roleOptions) => {
+      const apiDescriptor = takeApiSocket();
+      return createHead(config, {
         log,
         workMonitor,
         searchPath,
         interfaceTimeoutMs,
         apiDescriptor,
         restart,
-        ...options,
+        ...roleOptions,
       });
-      return { ...head, start: () => head.start().then(() => logServing(config, log)) };
     };
-    const running = await createRole(
+
+    const role = await createRole(
       { configFile, readConfig, createHead: newHead, restart, searchPath, log },
-      stopping.signal,
+      shutdown.signal,
     );
-    // The service must not be restarted, so this is no failure.
-    if (running === undefined) return 0;
+    // This machine was removed from its pair. The status 0 keeps systemd from restarting the service.
+    if (role === undefined) return 0;
+
     try {
-      await running.start();
+      await role.start();
     } catch (error) {
-      if (error === stopping.signal.reason) return 0;
+      const wasInterrupted = error === shutdown.signal.reason;
+      if (wasInterrupted) return 0;
       throw error;
     }
-    const between = await Promise.race([restarted.promise, stopped.promise.then(() => undefined)]);
-    await running.stop();
-    await between?.();
+
+    const workWhileStopped = await Promise.race([restartRequested, shutdown.requested]);
+    await role.stop();
+    await workWhileStopped?.();
   }
   return 0;
 }
 
-function logServing({ file, interface: device, address, dhcp }: Config, log: Log): void {
-  log.info(
-    { config: file, interface: device, address, dhcp: dhcp.mode, pid: process.pid },
-    "the head serves",
+function createLog(workMonitor: WorkMonitor): Log {
+  const logger = pino(
+    { level: process.env["PROVISION_LOG"] ?? "info", hooks: { streamWrite: escapeControlsInLines } },
+    pino.destination({ fd: 1, sync: true }),
   );
+  return Object.assign(logger, { reportsTo: workMonitor });
 }
 
-/** Returns the listening socket that a lab passes to its head, whose own loopback interface is out of a browser's reach. */
-function inheritedApiSocket(): number | undefined {
-  const descriptor = process.env["PROVISION_API_FD"] ?? "";
-  return /^\d+$/.test(descriptor) ? Number(descriptor) : undefined;
+/** The handlers stay installed, so that a second signal does not interrupt pending writes. */
+function watchShutdownSignals(log: Log): { signal: AbortSignal; requested: Promise<undefined> } {
+  const received = Promise.withResolvers<NodeJS.Signals>();
+  for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const)
+    process.on(signal, () => received.resolve(signal));
+  const shutdown = new AbortController();
+  const requested = received.promise.then((signal) => {
+    log.info({ signal }, "the head is shutting down");
+    shutdown.abort();
+    return undefined;
+  });
+  return { signal: shutdown.signal, requested };
+}
+
+/** After a call of `restart`, `restartRequested` resolves with the work to do between the stop and the next start. */
+function watchRestartRequests(): {
+  restart: Restart;
+  restartRequested: Promise<(() => Promise<void>) | undefined>;
+} {
+  const { promise, resolve } = Promise.withResolvers<(() => Promise<void>) | undefined>();
+  return { restart: (work) => void setTimeout(resolve, responseMs, work), restartRequested: promise };
+}
+
+/**
+ * A lab passes a listening socket to its head, whose own loopback interface is out of a browser's reach. The listener
+ * closes it when it stops, so the result returns the descriptor only to the first head of this process.
+ */
+function inheritApiSocket(): () => number | undefined {
+  const text = process.env["PROVISION_API_FD"] ?? "";
+  let unused = /^\d+$/.test(text) ? Number(text) : undefined;
+  return () => {
+    const descriptor = unused;
+    unused = undefined;
+    return descriptor;
+  };
 }

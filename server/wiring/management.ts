@@ -15,7 +15,7 @@ import {
 } from "../network-services/management/firewall.ts";
 import { timeComponent } from "../nodes/time/component.ts";
 import type { Config, ManagementNetwork } from "../state/config/config.ts";
-import type { Component } from "../state/host/components.ts";
+import { atStart, type Component } from "../state/host/components.ts";
 import { boundToInterface } from "../state/host/interface-binding.ts";
 import { InterfaceMonitor } from "../state/host/interface-monitor.ts";
 import { optionalComponent } from "../state/host/optional-component.ts";
@@ -28,7 +28,7 @@ type Management = {
   /** The part of the lease store for the nodes' DHCP server. */
   nodeStore: LeaseStore;
   /** This starts before NAT enables forwarding. */
-  firewall: Component[];
+  firewall: Component | undefined;
   /** These start after the nodes' servers. None of them stops the head if it fails. */
   servers: Component[];
   dhcp: DhcpServer | undefined;
@@ -41,12 +41,12 @@ export function createManagement(
   apiPort: ApiListener["port"],
   log: Log,
 ): Management {
-  const { config, directory, tracker, unknownBmcs, searchPath } = core;
+  const { config, database, directory, runningNodes, tracker, unknownBmcs, catalog, searchPath } = core;
   const { management } = config;
   if (management === undefined)
     return {
       nodeStore: store,
-      firewall: [],
+      firewall: undefined,
       servers: [leftoverFirewall(config, searchPath, log)],
       dhcp: undefined,
     };
@@ -69,16 +69,16 @@ export function createManagement(
   const own: Config = { ...withoutIpv6, interface: device, address, subnet: management.subnet, networks };
   const link = new InterfaceMonitor(own, log);
   const time = { address, clients: [formatSubnet(management.subnet)], suffix: "-management" };
-  const servers = [
-    optionalComponent({ ...dhcpComponent(own, dhcp, log), name: "management-dhcp" }, log),
-    ...(config.networkServices.dns
-      ? [dnsComponent({ ...core, config: own }, dhcp, log, "management-dns")]
-      : []),
-    ...(config.networkServices.ntp ? [timeComponent("management-ntp", time, core, log)] : []),
-  ];
+  const servers = [optionalComponent({ ...dhcpComponent(own, dhcp, log), name: "management-dhcp" }, log)];
+  if (config.networkServices.dns)
+    servers.push(
+      dnsComponent({ config: own, database, directory, runningNodes }, dhcp, log, "management-dns"),
+    );
+  if (config.networkServices.ntp)
+    servers.push(timeComponent("management-ntp", time, { catalog, searchPath }, log));
   return {
     nodeStore: stores.nodes,
-    firewall: [firewallComponent(core, management, apiPort, log)],
+    firewall: firewallComponent(core, management, apiPort, log),
     servers: [
       { name: "management-interface", start: async () => link.start(), stop: async () => link.stop() },
       ...servers.map((component) => boundToInterface(component, link, log)),
@@ -100,10 +100,7 @@ function firewallComponent(
   };
   const detail = `separates ${management.interface} from ${config.interface}; table ${managementTable}`;
   const status = () => ({ detail, counters: firewall?.counters ?? {} });
-  return optionalComponent(
-    { name: "management-firewall", start: update, check: update, stop: async () => {}, status },
-    log,
-  );
+  return optionalComponent({ name: "management-firewall", start: update, check: update, status }, log);
 }
 
 /** Keeps the table loaded on a standby, which has both networks too. `current` returns the configuration that the active head serves. */
@@ -115,10 +112,7 @@ export function standbyFirewall(current: () => Config, searchPath: string, log: 
     firewall ??= new ManagementFirewall(requireServerProgram("nat", searchPath));
     await firewall.update(renderFirewall(config, config.management, undefined));
   };
-  return optionalComponent(
-    { name: "management-firewall", start: update, check: update, stop: async () => {} },
-    log,
-  );
+  return optionalComponent({ name: "management-firewall", start: update, check: update }, log);
 }
 
 /** Removes the table that an earlier configuration of this head has left. */
@@ -127,12 +121,9 @@ function leftoverFirewall({ interface: device }: Config, searchPath: string, log
     const nft = findServerProgram("nat", searchPath);
     if (nft !== undefined && (await firewallOwner(nft)) === device) await removeFirewall(nft);
   };
-  return {
-    name: "management-firewall",
-    start: () =>
-      remove().catch((error: unknown) =>
-        log.error({ error: messageOf(error) }, `cannot remove the table ${managementTable}`),
-      ),
-    stop: async () => {},
-  };
+  return atStart("management-firewall", () =>
+    remove().catch((error: unknown) =>
+      log.error({ error: messageOf(error) }, `cannot remove the table ${managementTable}`),
+    ),
+  );
 }

@@ -12,7 +12,7 @@ import type { Log } from "../base/lib/log.ts";
 import type { Restart } from "../state/model/member.ts";
 import { checkNotInUse } from "../state/store/database-file.ts";
 import { type Component, Components, type Lifecycle } from "../state/host/components.ts";
-import type { HeadOptions } from "./head.ts";
+import type { HeadOptions } from "./head-options.ts";
 import { connectCommands } from "./member-commands.ts";
 import { createMemberMirror } from "./member-mirror.ts";
 

@@ -22,7 +22,9 @@ import { NatGateway } from "../network-services/nat/gateway.ts";
 import { readNat, removeNat } from "../network-services/nat/kernel.ts";
 import { natTable } from "../network-services/nat/ruleset.ts";
 import { timeComponent } from "../nodes/time/component.ts";
-import type { Component } from "../state/host/components.ts";
+import { atStart, type Component } from "../state/host/components.ts";
+import { boundToInterface } from "../state/host/interface-binding.ts";
+import type { InterfaceMonitor } from "../state/host/interface-monitor.ts";
 import { optionalComponent } from "../state/host/optional-component.ts";
 import { findServerProgram, requireServerProgram } from "../state/host/server-programs.ts";
 import type { Core } from "./core.ts";
@@ -32,19 +34,21 @@ import { ForwarderRecordStore } from "../state/store/forwarder-records.ts";
 
 // DNS, NAT, NTP and the log receiver as components of the head.
 
-/** Returns the optional servers that are switched on and listen on the interface. */
-export function serverComponents(
+/** Returns the optional servers that listen on the interface. One that is switched off is undefined. */
+export function networkServers(
   core: Core,
   dhcp: DhcpServer | undefined,
-  searchPath: string,
-  log: Log,
-): Component[] {
-  const { dns, ntp, logs } = core.config.networkServices;
-  return [
-    ...(logs ? [logsComponent(core, log)] : []),
-    ...(ntp ? [ntpComponent(core, searchPath, log)] : []),
-    ...(dns ? [dnsComponent(core, dhcp, log)] : []),
-  ];
+  link: InterfaceMonitor,
+): Record<"logs" | "ntp" | "dns", Component | undefined> {
+  const { config, database, directory, runningNodes, catalog, searchPath, log } = core;
+  const { logs, ntp, dns } = config.networkServices;
+  const bound = (component: Component): Component => boundToInterface(component, link, log);
+  const time = { address: config.address, clients: servedSubnets(config).map(formatSubnet) };
+  return {
+    logs: logs ? bound(logsComponent(core, log)) : undefined,
+    ntp: ntp ? bound(timeComponent("ntp", time, { catalog, searchPath }, log)) : undefined,
+    dns: dns ? bound(dnsComponent({ config, database, directory, runningNodes }, dhcp, log)) : undefined,
+  };
 }
 
 export function dnsComponent(
@@ -144,8 +148,7 @@ function servedClients(config: Config): (client: Ip) => boolean {
  */
 export function natComponent(config: Config, searchPath: string, log: Log): Component {
   const { interface: device, networks } = config;
-  if (!config.networkServices.nat)
-    return { name: "nat", start: () => removeLeftoverNat(device, searchPath, log), stop: async () => {} };
+  if (!config.networkServices.nat) return atStart("nat", () => removeLeftoverNat(device, searchPath, log));
   let gateway: NatGateway | undefined;
   return optionalComponent(
     {
@@ -160,7 +163,6 @@ export function natComponent(config: Config, searchPath: string, log: Log): Comp
         await gateway.update();
       },
       check: async () => gateway?.update(),
-      stop: async () => {},
       status: () => {
         const uplinks = gateway?.uplinks().join(", ") ?? "";
         const route = uplinks === "" ? ", but the head has no other network" : ` through ${uplinks}`;
@@ -183,7 +185,7 @@ export function standbyNat(config: Config, member: Member, searchPath: string, l
     await removeLeftoverNat(config.interface, searchPath, log);
     isRemoved = true;
   };
-  return optionalComponent({ name: "nat", start: async () => {}, check, stop: async () => {} }, log);
+  return optionalComponent({ name: "nat", check }, log);
 }
 
 async function removeLeftoverNat(device: string, searchPath: string, log: Log): Promise<void> {
@@ -194,11 +196,6 @@ async function removeLeftoverNat(device: string, searchPath: string, log: Log): 
   await removeNat(nft, table.enabled).catch((error: unknown) =>
     log.error({ error: messageOf(error) }, "cannot remove the NAT table of a previous run"),
   );
-}
-
-function ntpComponent({ config, catalog }: Core, searchPath: string, log: Log): Component {
-  const server = { address: config.address, clients: servedSubnets(config).map(formatSubnet) };
-  return timeComponent("ntp", server, { catalog, searchPath }, log);
 }
 
 /** Receives the nodes' journals. */

@@ -12,14 +12,18 @@ import type { NfsNodes } from "../netboot/nfs/clients.ts";
 import type { NfsServer } from "../netboot/nfs/server.ts";
 import { ownSystemRefusal } from "../nodes/power/own-system.ts";
 import { SlurmSupervisor } from "../workload/slurm/supervisor.ts";
-import type { Component } from "../state/host/components.ts";
+import { atStart, type Component } from "../state/host/components.ts";
 import { endpoint } from "./boot-servers.ts";
 import type { Core } from "./core.ts";
 import { slurmStatus } from "../workload/slurm/findings.ts";
 
 // NFS, Slurm and the head's agent as components of the head.
 
-export function nfsNodes({ directory, addresses, tracker }: Core): NfsNodes {
+export function nfsNodes({
+  directory,
+  addresses,
+  tracker,
+}: Pick<Core, "directory" | "addresses" | "tracker">): NfsNodes {
   return {
     inputs: () => [directory.revision(), addresses.revision()],
     addresses: () => addresses.systemAddresses(),
@@ -55,16 +59,16 @@ export function nfsFaults(nfs: NfsServer): HeadFault[] {
   ];
 }
 
-/** Returns the head's agent. Its component `hold` starts early, and `components` is empty if the head has no agent. */
+/** Returns the head's agent. `formerAgent` connects to the agent of a previous head, or stops it if the head has no agent. */
 export function agentComponents(
-  { config, registry, nodeFiles, frontend }: Core,
+  { config, registry, nodeFiles, frontend }: Pick<Core, "config" | "registry" | "nodeFiles" | "frontend">,
   searchPath: string,
   log: Log,
-): { hold: Component; components: Component[]; isOutdated: () => boolean } {
+): { formerAgent: Component; component?: Component; isOutdated: () => boolean } {
   const name = "agent";
   if (!config.cluster.agent) {
-    const hold = { name, start: () => endHeadAgent(config.stateDirectory), stop: async () => {} };
-    return { hold, components: [], isOutdated: () => false };
+    const formerAgent = atStart(name, () => endHeadAgent(config.stateDirectory));
+    return { formerAgent, isOutdated: () => false };
   }
   const agent = new HeadAgent({
     config,
@@ -80,9 +84,9 @@ export function agentComponents(
   });
   const stop = (): Promise<void> => agent.stop();
   return {
-    hold: { name: "former-agent", start: async () => agent.hold(), stop },
+    formerAgent: { name: "former-agent", start: async () => agent.hold(), stop },
     // The first start compiles mexec, and the head does not wait for that.
-    components: [{ name, start: async () => void agent.start(), stop, status: () => agent.status() }],
+    component: { name, start: async () => void agent.start(), stop, status: () => agent.status() },
     isOutdated: () => agent.isOutdated,
   };
 }

@@ -44,7 +44,10 @@ export function recoveryComponent(core: Core, log: Log): { component: Component;
 const holderCheckMs = 1000;
 
 /** Frees the addresses of dead machines for the nodes that the inventory has given them to. */
-export function deadHoldersComponent({ config, runningNodes }: Core, log: Log): Component {
+export function deadHoldersComponent(
+  { config, runningNodes }: Pick<Core, "config" | "runningNodes">,
+  log: Log,
+): Component {
   let loop: Loop | undefined;
   return {
     name: "addresses",

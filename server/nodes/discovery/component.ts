@@ -10,7 +10,7 @@ const learnEveryMs = 1000;
 
 /** Learns MAC addresses by serial number, and looks for unknown machines on the switches. It is shown only if a switch cannot be read. */
 export function discoveryComponent(
-  { switches }: Discovery,
+  { switches }: Pick<Discovery, "switches">,
   useCases: DiscoveryUseCases,
   log: Log,
 ): Component {

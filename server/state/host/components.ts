@@ -117,12 +117,37 @@ export class Components {
   }
 }
 
-/** Splits a component's start, so that the components between the two results start while it does. */
-export function overlapping(component: Component): [begin: Component, finish: Component] {
+/** Returns a component that only does something when the head starts. */
+export function atStart(name: string, action: () => Promise<void> | void): Component {
+  return { name, start: async () => action(), stop: () => Promise.resolve() };
+}
+
+/** Returns a component that only does something when the head stops. */
+export function atStop(name: string, action: () => Promise<void>): Component {
+  return { name, start: () => Promise.resolve(), stop: action };
+}
+
+/** Returns an object with its own lifecycle and status as a component. */
+export function asComponent(
+  name: string,
+  object: { start: () => Promise<void> | void; stop: () => Promise<void>; status: () => ComponentReport },
+  { isShown = (): boolean => true } = {},
+): Component {
+  return {
+    name,
+    start: async () => object.start(),
+    stop: () => object.stop(),
+    status: () => object.status(),
+    isShown,
+  };
+}
+
+/** Splits a component's start, so that the components between `begin` and `finish` start while it does. */
+export function overlapping(component: Component): { begin: Component; finish: Component } {
   let started: Promise<void> | undefined;
   const settled = async (): Promise<void> => await started?.catch(() => undefined);
-  return [
-    {
+  return {
+    begin: {
       ...component,
       start: async () => {
         started = component.start();
@@ -131,8 +156,8 @@ export function overlapping(component: Component): [begin: Component, finish: Co
       stop: () => settled().then(component.stop),
       leave: () => settled().then(component.leave ?? component.stop),
     },
-    { name: component.name, start: async () => await started, stop: async () => {} },
-  ];
+    finish: atStart(component.name, () => started),
+  };
 }
 
 function named(name: string, error: AppError): AppError {

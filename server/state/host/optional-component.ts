@@ -1,12 +1,13 @@
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { pause } from "../../base/os/timers.ts";
-import type { Component } from "./components.ts";
+import type { Component, Lifecycle } from "./components.ts";
 
-export type OptionalComponent = Component & {
-  /** Called about once a second while the component runs. If it throws, the component is restarted. */
-  check?: () => Promise<void>;
-};
+export type OptionalComponent = Omit<Component, keyof Lifecycle> &
+  Partial<Lifecycle> & {
+    /** Called about once a second while the component runs. If it throws, the component is restarted. */
+    check?: () => Promise<void>;
+  };
 
 const defaultTimes = { checkMs: 1000, retryMs: 5000 };
 
@@ -30,7 +31,7 @@ export function optionalComponent(
       if (reason !== failure)
         log.error({ part: component.name, error: reason }, "a service has failed; retrying");
       failure = reason;
-      await component.stop().catch(() => undefined);
+      await component.stop?.().catch(() => undefined);
     }
   }
 
@@ -54,7 +55,7 @@ export function optionalComponent(
     stop: async () => {
       stopping.abort();
       await supervision;
-      await component.stop();
+      await component.stop?.();
     },
     status: () => {
       const status = component.status?.() ?? { detail: "" };

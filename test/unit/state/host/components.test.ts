@@ -38,7 +38,7 @@ test("a part that cannot start is stopped with those before it, but for what nod
 test("an overlapping component starts beside the later ones, and its failure still fails the start", async () => {
   const events: string[] = [];
   const laterStarted = Promise.withResolvers<void>();
-  const [begin, finish] = overlapping({
+  const { begin, finish } = overlapping({
     name: "slow",
     start: () => laterStarted.promise.then(() => Promise.reject(new Error("port in use"))),
     stop: async () => void events.push("slow stopped"),

@@ -1,0 +1,61 @@
+import type { RunningHead } from "../admin/use-cases/deps.ts";
+import { type ClockStepListener, systemClock } from "../base/lib/clock.ts";
+import type { Log } from "../base/lib/log.ts";
+import type { Config } from "../state/config/config.ts";
+import type { Components } from "../state/host/components.ts";
+import { interfaceFaults } from "../state/host/interface-binding.ts";
+import type { InterfaceMonitor } from "../state/host/interface-monitor.ts";
+import { probeNetwork } from "../state/host/network-evidence.ts";
+import type { HeadFault } from "../state/model/explanation.ts";
+import { nfsFaults } from "./programs.ts";
+import type { Servers } from "./servers.ts";
+
+type Deps = { config: Config; servers: Servers; components: Components; link: InterfaceMonitor; log: Log };
+
+/** Returns the view of the servers that `status`, `why` and the other use cases read. */
+export function createRunningHead({
+  config,
+  servers,
+  components,
+  link,
+  log,
+}: Deps): RunningHead & ClockStepListener {
+  const { dhcp, management, apiListener, nfs, slurm, agent, recovery } = servers;
+  return {
+    startedAtMs: systemClock.nowMs(),
+    leases: () => [dhcp, management.dhcp].flatMap((server) => server?.leases() ?? []),
+    leaseHolder: (ip) => dhcp?.leaseHolder(ip),
+    listener: apiListener.status,
+    hasStarted: () => components.hasStarted,
+    faults: () => [...interfaceFaults(link), ...nfsFaults(nfs), ...socketFaults(components, link)],
+    network: {
+      mtu: () => link.mtu,
+      probe: (question) => probeNetwork(config, Object.keys(link.network.flags), question),
+    },
+    slurm: slurm.supervisor,
+    hasOutdatedAgent: agent.isOutdated,
+    powerCycles: recovery.powerCycles,
+    components: () => components.statuses(),
+    problems: () => components.problems(),
+    isUnchecked: (problem) => components.isUnchecked(problem),
+    onClockStep({ byMs, move }) {
+      this.startedAtMs = move(this.startedAtMs);
+      const direction = byMs < 0 ? "back" : "forward";
+      log.warn({ seconds: Math.round(byMs / 1000) }, `the system clock was set ${direction}`);
+    },
+  };
+}
+
+/** Returns the boot servers that have failed although the interface is in order. */
+function socketFaults(components: Components, link: InterfaceMonitor): HeadFault[] {
+  const interfaceHasFailed = link.problem !== undefined && link.problem.kind !== "warning";
+  if (interfaceHasFailed) return [];
+  return components
+    .statuses()
+    .filter(({ name, state }) => state === "failed" && ["dhcp", "proxy-dhcp", "tftp", "http"].includes(name))
+    .map(({ name, detail }) => ({
+      stops: "offered",
+      message: `the head's ${name} service has failed: ${detail}`,
+      hint: "provision doctor",
+    }));
+}
