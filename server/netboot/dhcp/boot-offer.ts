@@ -1,7 +1,7 @@
 import { type Architecture, loaderOf, raspberryPi } from "../../state/model/arch.ts";
-import { identityOf } from "../../state/model/boot-identity.ts";
+import { type BootIdentity, identityOf } from "../../state/model/boot-identity.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
-import type { DhcpRequest } from "./client.ts";
+import type { BootingClient, DhcpRequest } from "./client.ts";
 import { option, optionOf } from "../../state/dhcp-options/option-table.ts";
 import { type DhcpPacket, fileBytes, noAddress } from "./packet.ts";
 import { piVendorOptions } from "./raspberry-pi.ts";
@@ -49,6 +49,16 @@ export function bootOffer(
   if (node === undefined && !getsLoader(site)) return { kind: "none" };
   const machine = identityOf(request.mac, node);
   if (client.kind === "ipxe" && client.http) return { kind: "script", url: site.urls.script(machine) };
+  return loaderOffer(client, machine, node, site);
+}
+
+/** Chooses the boot loader for a client that cannot fetch the boot script itself. */
+function loaderOffer(
+  client: BootingClient,
+  machine: BootIdentity,
+  node: ClusterNode | undefined,
+  site: BootSite,
+): BootOffer {
   const { architecture } = client;
   // A node with `boot: local` normally starts its local disk from the boot script, which needs a loader. If no loader
   // exists for the node's firmware, offer no boot file, so that the firmware continues with its next boot device.

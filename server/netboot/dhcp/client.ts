@@ -103,9 +103,7 @@ export function readRequest(received: DhcpPacket, messageBytes = leastMessageByt
   let packet = received;
   // Only a broadcast reaches a client without a MAC address (RFC 4390 section 2.2).
   if (ownMac === undefined) packet = { ...packet, flags: packet.flags | broadcastFlag };
-  // Some clients leave their previous address in `ciaddr` while they request a new one.
-  const isRenewal = requestedIp === undefined || (requestedIp === packet.ciaddr && serverId === undefined);
-  if (type === "REQUEST" && packet.ciaddr !== noAddress && !isRenewal)
+  if (type === "REQUEST" && hasStaleCiaddr(packet, requestedIp, serverId))
     packet = { ...packet, ciaddr: noAddress };
   const id = clientId === undefined ? undefined : (Buffer.from(clientId).toString("hex") as ClientId);
   const relay = readRelayAgent(packet);
@@ -128,11 +126,20 @@ export function readRequest(received: DhcpPacket, messageBytes = leastMessageByt
       uuid: readUuid(packet),
       isOwnUuid: client.kind === "firmware" && client.architecture === raspberryPi,
       clientId: id === undefined || id.length < 4 ? undefined : id,
-      relayPort:
-        relay.circuitId === undefined ? undefined : readSwitchPort(relay.circuitId, relay.remoteId, packet),
+      relayPort: readSwitchPort(relay, packet),
       hostname: plausibleHostname(readClientOption(packet.options, option.hostname)),
     },
   };
+}
+
+/** Returns true if a client has left its previous address in `ciaddr` while it requests a new one, as some do. */
+function hasStaleCiaddr(
+  { ciaddr }: DhcpPacket,
+  requestedIp: Ipv4 | undefined,
+  serverId: Ipv4 | undefined,
+): boolean {
+  const isRenewal = requestedIp === undefined || (requestedIp === ciaddr && serverId === undefined);
+  return ciaddr !== noAddress && !isRenewal;
 }
 
 /**
@@ -145,12 +152,8 @@ function readUuid({ options }: DhcpPacket): Uuid | undefined {
   return parseUuid(option.machineUuid.value.print(bytes));
 }
 
-function readSwitchPort(
-  circuitId: Uint8Array,
-  remoteId: Uint8Array | undefined,
-  { giaddr }: DhcpPacket,
-): RelayPort | undefined {
-  if (circuitId.length === 0) return undefined;
+function readSwitchPort({ circuitId, remoteId }: RelayAgent, { giaddr }: DhcpPacket): RelayPort | undefined {
+  if (circuitId === undefined || circuitId.length === 0) return undefined;
   return relayPortOf(remoteId ?? Buffer.from(giaddr), circuitId);
 }
 

@@ -11,7 +11,7 @@ export class BufferPool {
     this.#limit = limit;
   }
 
-  /** To be given back, whatever happens. */
+  /** Returns a buffer, which the caller must pass to `give` even after an error. */
   take(): Promise<Buffer> {
     const free = this.#free.pop();
     if (free !== undefined) return Promise.resolve(free);

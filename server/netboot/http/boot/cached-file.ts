@@ -8,17 +8,17 @@ import {
   requireUnchanged,
 } from "./open-file.ts";
 
-/** A whole file in memory, lent out while it is still being read. */
+/** A whole file in memory. Transfers can use it while it is still being read from the disk. */
 export class CachedFile {
   readonly identity: FileIdentity;
-  /** For sending without Node; undefined where that cannot be. */
+  /** The source from which the kernel can send directly, if there is one. */
   readonly kernel: KernelSource | undefined;
-  /** Transfers that use it, and the reading of it. */
+  /** The number of transfers that use the file, plus one while it is being read. */
   users = 0;
   wasLent = false;
-  /** No longer what its name stands for: its memory goes with its last user. */
+  /** True if the file has left the cache. Its memory is freed when its last user ends. */
   detached = false;
-  /** When its name was last known to stand for it; of the cache's clock. */
+  /** The monotonic time at which the file was last compared with the disk. */
   checkedAtMs: number;
   readonly #content: FileContent;
   #readBytes = 0;
@@ -53,7 +53,7 @@ export class CachedFile {
     return this.#complete;
   }
 
-  /** As OpenFile's. */
+  /** Implements `OpenFile.take`. */
   take(offset: number, length: number): Chunk | Promise<Chunk> {
     const ready = this.#readyBytes();
     if (this.#failure !== undefined) return Promise.reject(this.#failure.error);
@@ -61,12 +61,12 @@ export class CachedFile {
     return new Promise<void>((resolve) => this.#waiting.push(resolve)).then(() => this.take(offset, length));
   }
 
-  /** Its memory goes. Nobody may use it any more. */
+  /** Frees the memory. The file must have no users. */
   free(): void {
     this.#content.free();
   }
 
-  /** The last byte is given out only when all of them are known to be of one content. */
+  /** Returns how many bytes may be sent. The last byte is held back until the file is known to be unchanged. */
   #readyBytes(): number {
     return this.#complete ? this.identity.sizeBytes : Math.min(this.#readBytes, this.identity.sizeBytes - 1);
   }

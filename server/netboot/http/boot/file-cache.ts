@@ -5,22 +5,22 @@ import { CachedFile } from "./cached-file.ts";
 import { type FileIdentity, type OpenFile, openRegular, streamedFile } from "./open-file.ts";
 
 export type FileCacheLimits = {
-  /** Memory for whole files. A file that finds no room is sent from the disk. */
+  /** The memory for whole files. A file that does not fit is sent from the disk. */
   cacheBytes: number;
-  /** A name is looked up again when that was done longer ago than this. */
+  /** A cached file is compared with the disk again after this time. */
   recheckMs: number;
-  /** Kept such that the kernel can send it without Node, where the system has that. */
+  /** Whether files are cached in memory files, from which the kernel can send directly, if the system has them. */
   byKernel: boolean;
 };
 
-/** For files sent from the disk: some 500 of them move at a time, and the others wait their turn. */
+/** The buffers for files that are sent from the disk. When all are in use, further transfers wait. */
 const streaming = { bufferBytes: 128 * 1024, limit: 512 };
 
 /**
- * A file changed so short a time ago may be in the middle of being written, and a file system with coarse times cannot
- * tell its next change from this one: it is not kept.
+ * A file that changed within this time is not cached. It may still be being written, and with coarse timestamps its next
+ * change could go unnoticed.
  */
-const youngMs = 1000;
+const recentMs = 1000;
 
 /** The system clock is needed only for a comparison with the times of files. */
 type Clocks = Record<"monotonic" | "system", Clock>;
@@ -28,16 +28,16 @@ type Clocks = Record<"monotonic" | "system", Clock>;
 export type FileCacheCounters = { hits: number; misses: number; streamed: number; bytes: number };
 
 /**
- * The files that a rack fetches over and over, whole in memory: each is read once however many ask for it, the least
- * recently used ones make room, and what a transfer is using counts until it is done.
+ * Caches whole boot files in memory. Each file is read once, however many clients request it. The least recently used
+ * files are evicted first. A file counts against the limit until its last transfer has ended.
  */
 export class FileCache {
   readonly #limits: FileCacheLimits;
   readonly #clocks: Clocks;
   readonly #pool = new BufferPool(streaming);
-  /** In the order of use. */
+  /** The cached files by path, the least recently used first. */
   readonly #files = new Map<string, CachedFile>();
-  readonly #looking = new Map<string, Promise<CachedFile | undefined>>();
+  readonly #refreshing = new Map<string, Promise<CachedFile | undefined>>();
   readonly #counters: FileCacheCounters = { hits: 0, misses: 0, streamed: 0, bytes: 0 };
 
   constructor(limits: FileCacheLimits, clocks: Clocks) {
@@ -49,18 +49,18 @@ export class FileCache {
     return { ...this.#counters };
   }
 
-  /** @throws the system's error for a file that is missing or cannot be read; AppError for what is no file. */
+  /** @throws the system's error if the file is missing or unreadable, and AppError if it is not a regular file */
   async open(path: string): Promise<OpenFile> {
     const known = this.#files.get(path);
     if (known !== undefined && this.#clocks.monotonic.nowMs() - known.checkedAtMs < this.#limits.recheckMs)
       return this.#lend(path, known);
-    let looking = this.#looking.get(path);
-    if (looking === undefined) {
-      looking = this.#look(path).finally(() => this.#looking.delete(path));
-      this.#looking.set(path, looking);
+    let refreshing = this.#refreshing.get(path);
+    if (refreshing === undefined) {
+      refreshing = this.#refresh(path).finally(() => this.#refreshing.delete(path));
+      this.#refreshing.set(path, refreshing);
     }
-    const found = await looking;
-    // It has made room for another file since the look, and its memory is gone.
+    const found = await refreshing;
+    // The file was evicted and freed while this call waited.
     if (found?.detached === true && found.users === 0) return this.open(path);
     if (found !== undefined) return this.#lend(path, found);
     this.#counters.streamed += 1;
@@ -68,8 +68,8 @@ export class FileCache {
     return streamedFile(handle, identity, this.#pool);
   }
 
-  /** What the name stands for now; undefined when that cannot be kept. */
-  async #look(path: string): Promise<CachedFile | undefined> {
+  /** Returns the cache entry for the current content of a path, or undefined if that content cannot be cached. */
+  async #refresh(path: string): Promise<CachedFile | undefined> {
     const { handle, identity } = await openRegular(path).catch((error: unknown) => {
       this.#detach(path);
       throw error;
@@ -81,8 +81,8 @@ export class FileCache {
       return known;
     }
     this.#detach(path);
-    const young = Math.abs(this.#clocks.system.nowMs() - identity.changedAtMs) < youngMs;
-    if (young || !this.#makeRoom(identity.sizeBytes)) {
+    const isRecent = Math.abs(this.#clocks.system.nowMs() - identity.changedAtMs) < recentMs;
+    if (isRecent || !this.#evictFor(identity.sizeBytes)) {
       await handle.close();
       return undefined;
     }
@@ -102,7 +102,7 @@ export class FileCache {
   async #fill(path: string, handle: FileHandle, file: CachedFile): Promise<void> {
     const whole = await file.fill(handle);
     if (!whole && this.#files.get(path) === file) this.#detach(path);
-    this.#leave(file);
+    this.#release(file);
   }
 
   #lend(path: string, file: CachedFile): OpenFile {
@@ -119,13 +119,13 @@ export class FileCache {
       take: (offset, length) => file.take(offset, length),
       ...(file.kernel === undefined ? {} : { kernel: file.kernel }),
       close: () => {
-        if (open) this.#leave(file);
+        if (open) this.#release(file);
         open = false;
       },
     };
   }
 
-  #leave(file: CachedFile): void {
+  #release(file: CachedFile): void {
     file.users -= 1;
     if (file.users === 0 && file.detached) this.#free(file);
   }
@@ -143,8 +143,8 @@ export class FileCache {
     if (file.users === 0) this.#free(file);
   }
 
-  /** Files in use keep their memory, so they stay. */
-  #makeRoom(bytes: number): boolean {
+  /** Evicts unused files until `bytes` fit, and returns whether they do. Evicting a file in use would free no memory. */
+  #evictFor(bytes: number): boolean {
     if (bytes > this.#limits.cacheBytes) return false;
     for (const [path, file] of this.#files) {
       if (this.#counters.bytes + bytes <= this.#limits.cacheBytes) return true;

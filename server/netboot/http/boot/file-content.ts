@@ -2,25 +2,25 @@ import type { FileHandle } from "node:fs/promises";
 import { MemoryFile } from "../../../base/net/memory-file.ts";
 import { type Chunk, memoryChunk, readFully, sliceBytes } from "./open-file.ts";
 
-/** Where a file's bytes are kept while they are in memory. */
+/** The memory that holds the bytes of a cached file. */
 export type FileContent = {
   /** Reads the whole file from disk, calling `onRead` with the number of bytes read so far. */
   fill: (handle: FileHandle, onRead: (bytes: number) => void) => Promise<void>;
-  /** Of what has been read. */
+  /** Returns a chunk of the part that has been read. */
   chunk: (offset: number, length: number) => Chunk;
-  /** A descriptor that the kernel can send from by itself. */
+  /** A descriptor from which the kernel can send directly. */
   descriptor?: number;
-  /** Called once, when nobody uses it any more. */
+  /** Frees the memory. It is called once, after the last use. */
   free: () => void;
 };
 
-/** Read from the disk at a time. */
+/** The size of one read from the disk. */
 const readBytes = 1024 * 1024;
 
-/** Below, one write of Node's is no dearer than those of the kernel. */
+/** For a smaller file, one write by Node costs no more than sending by the kernel. */
 const leastKernelBytes = 256 * 1024;
 
-/** For a file of so many bytes. `byKernel`: such that the kernel can send it, where that is possible and worth it. */
+/** Allocates the memory for a file. With `byKernel`, a large file gets a memory file if the system supports that. */
 export function fileContent(sizeBytes: number, byKernel: boolean): FileContent {
   const file = byKernel && sizeBytes >= leastKernelBytes ? MemoryFile.make() : undefined;
   return file === undefined ? bufferContent(sizeBytes) : kernelContent(sizeBytes, file);

@@ -10,7 +10,7 @@ const forms = [
   new RegExp(String.raw`^[A-Z][a-z]{2} ${month} (?<day>[ \d]\d) ${time} (?<year>\d{4})$`),
 ];
 
-/** Milliseconds since 1970; undefined for what is no date. `nowMs` places RFC 850's years of two digits. */
+/** Returns milliseconds since 1970, or undefined for an invalid date. `nowMs` gives the century of a two-digit year. */
 export function parseHttpDate(text: string, nowMs: number): number | undefined {
   for (const form of forms) {
     const found = form.exec(text)?.groups;
@@ -23,7 +23,7 @@ export function parseHttpDate(text: string, nowMs: number): number | undefined {
   return undefined;
 }
 
-/** "A date that appears to be more than 50 years in the future" is one of the past (section 5.6.7). */
+/** Expands a two-digit year. A date that appears to be more than 50 years in the future is in the past (section 5.6.7). */
 function wholeYear(twoDigits: number, nowMs: number): number {
   const now = new Date(nowMs).getUTCFullYear();
   const year = now - (now % 100) + twoDigits;

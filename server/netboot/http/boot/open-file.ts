@@ -5,51 +5,51 @@ import type { Rope } from "../../../base/lib/rope.ts";
 import type { BufferPool } from "./buffer-pool.ts";
 import type { Representation } from "./selection.ts";
 
-/** A piece of a file in memory, lent: `release` gives it back, once, when it has gone out. */
+/** A part of a file in memory. Call `release` once, when the bytes have been sent. */
 export type Chunk = { bytes: Uint8Array; release: () => void };
 
 /**
- * Memory that the kernel can send from by itself: no offset below `readyBytes` has a disk behind it. What is said of
- * OpenFile's `take` holds for these bytes, too.
+ * A memory file from which the kernel can send directly. The first `readyBytes` bytes can be sent without disk access.
+ * As with `OpenFile.take`, they include the last byte only when the file is known to be unchanged.
  */
 export type KernelSource = { descriptor: number; readyBytes: () => number };
 
 /** A file that is being sent. The caller that opened it must close it. */
 export type OpenFile = Representation & {
   /**
-   * Bytes from `offset`, at least one and at most `length`, which ends inside the file; at once when they are in memory.
-   * The last of `length` is given only when the file is known not to have changed meanwhile. Rejects when it has: a
-   * client never gets the end of a file that is not one.
+   * Returns 1 to `length` bytes from `offset`, without a promise if they are in memory. The range must be inside the file.
+   * The last byte of the range is returned only when the file is known to be unchanged. Otherwise the promise rejects, so
+   * that a client never completes the download of a mixture of two versions.
    */
   take: (offset: number, length: number) => Chunk | Promise<Chunk>;
-  /** Not to be used after `close`. */
+  /** Invalid after `close`. */
   kernel?: KernelSource;
   close: () => void;
 };
 
-/** What sending takes of it. */
+/** The members of an open file that a transfer uses. */
 export type SentFile = Pick<OpenFile, "take" | "kernel" | "close">;
 
-/** Which content a name stands for. Another stamp: another content. */
+/** Identifies the content of a file. The `stamp` changes whenever the content does. */
 export type FileIdentity = Representation & { stamp: string; changedAtMs: number; stat: BigIntStats };
 
-/** Opens a regular file without waiting for what is none (a FIFO, a device). AppError "forbidden" for those. */
+/** Opens a regular file. @throws AppError "forbidden" for a FIFO or a device, without blocking on it */
 export async function openRegular(path: string): Promise<{ handle: FileHandle; identity: FileIdentity }> {
   const handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const stat = await handle.stat({ bigint: true });
     if (!stat.isFile()) throw new AppError("forbidden", "not a regular file");
-    return { handle, identity: identityOf(stat) };
+    return { handle, identity: fileIdentity(stat) };
   } catch (error) {
     await handle.close();
     throw error;
   }
 }
 
-function identityOf(stat: BigIntStats): FileIdentity {
+function fileIdentity(stat: BigIntStats): FileIdentity {
   const { dev, ino, size, mtimeNs, ctimeNs } = stat;
-  // The inode, since file systems count time in ticks of milliseconds, within which one file may replace another. The time of
-  // the inode's change too: a copy in place may set the time of modification back (cp -p, rsync).
+  // The stamp has the inode, because one file can replace another within one tick of the file system's clock. It has the
+  // ctime, because a copy in place can set the mtime back (cp -p, rsync).
   const stamp = [dev, ino, size, mtimeNs, ctimeNs].map((value) => value.toString(36)).join("-");
   return {
     stamp,
@@ -61,11 +61,11 @@ function identityOf(stat: BigIntStats): FileIdentity {
   };
 }
 
-/** After reading: AppError when the content of this open file has changed since it was opened. */
+/** Call this after reading. @throws AppError "unavailable" if the file has changed since it was opened */
 export async function requireUnchanged(handle: FileHandle, { stat }: FileIdentity): Promise<void> {
   const now = await handle.stat({ bigint: true });
   const same = now.size === stat.size && now.mtimeNs === stat.mtimeNs;
-  // A file that is replaced by rename(2) loses a link, which changes its inode and not its content.
+  // A file that is replaced by rename(2) loses a link, which changes its ctime but not its content.
   if (same && (now.ctimeNs === stat.ctimeNs || now.nlink !== stat.nlink)) return;
   throw new AppError("unavailable", "the file changed while it was being read");
 }
@@ -91,7 +91,7 @@ export async function readFully(
 
 const nothing = (): void => undefined;
 
-/** An archive that is in memory. */
+/** Wraps an archive in memory so that it can be sent like a file. */
 export function memoryFile(bytes: Rope): Pick<OpenFile, "take" | "close" | "sizeBytes"> {
   return {
     sizeBytes: bytes.length,
@@ -100,19 +100,19 @@ export function memoryFile(bytes: Rope): Pick<OpenFile, "take" | "close" | "size
   };
 }
 
-/** Given to the socket at a time: the grain in which progress is seen. */
+/** The maximum size of one write to the socket. Progress is reported after each write. */
 export const sliceBytes = 256 * 1024;
 
 export function memoryChunk(bytes: Uint8Array, offset: number, length: number): Chunk {
   return { bytes: bytes.subarray(offset, offset + Math.min(length, sliceBytes)), release: nothing };
 }
 
-/** Of a file that was only read, there is nothing that a failing close(2) could lose. */
+/** Closes a file and ignores errors. The file was only read, so a failing close(2) loses nothing. */
 export async function closeQuietly(handle: FileHandle): Promise<void> {
   await handle.close().catch(() => undefined);
 }
 
-/** A file sent from the disk, through buffers of a pool. */
+/** Returns a file that is read from the disk as it is sent, through the buffers of a pool. */
 export function streamedFile(handle: FileHandle, identity: FileIdentity, pool: BufferPool): OpenFile {
   return {
     ...identity,

@@ -1,15 +1,15 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { parseHttpDate } from "./http-date.ts";
 
-/** What a client may have another version of. */
+/** The size and the validators of the current version of a file. */
 export type Representation = {
   sizeBytes: number;
-  /** Strong, with its quotes. */
+  /** A strong entity tag, including its quotes. */
   etag: string;
   modifiedAtMs: number;
 };
 
-/** What of it a request gets; `to` is the offset behind the last byte. */
+/** The status of a response and its byte range. `to` is exclusive. */
 export type Selection =
   | { status: 200; from: 0; to: number }
   | { status: 206; from: number; to: number }
@@ -22,7 +22,7 @@ type Headers = Pick<
   "if-match" | "if-none-match" | "if-modified-since" | "if-unmodified-since" | "range"
 > & { "if-range"?: string | string[] | undefined };
 
-/** Conditions first, then the range, in the order of RFC 9110 section 13.2.2. */
+/** Evaluates the preconditions and then the range, in the order of RFC 9110 section 13.2.2. */
 export function select(
   method: "GET" | "HEAD",
   headers: Headers,
@@ -33,12 +33,12 @@ export function select(
   if (failed !== undefined) return { status: failed };
   const { range } = headers;
   const whole = { status: 200, from: 0, to: given.sizeBytes } as const;
-  // Section 14.2: a Range with any other method than GET means nothing.
+  // Range is ignored for every method except GET (section 14.2).
   if (range === undefined || method === "HEAD") return whole;
   const ifRange = headers["if-range"];
   if (ifRange !== undefined && !holdsIfRange(String(ifRange), given, nowMs)) return whole;
-  const asked = parseRange(range);
-  return asked === undefined ? whole : slice(asked, given.sizeBytes);
+  const requested = parseRange(range);
+  return requested === undefined ? whole : slice(requested, given.sizeBytes);
 }
 
 function failedCondition(headers: Headers, given: Representation, nowMs: number): 304 | 412 | undefined {
@@ -57,22 +57,22 @@ function failedCondition(headers: Headers, given: Representation, nowMs: number)
   return since !== undefined && modifiedAtMs <= since ? 304 : undefined;
 }
 
-/** A list of entity tags, or `*`. A weak one is the same as ours only where the comparison is weak (section 8.8.3.2). */
+/** Returns true if a list of entity tags, or `*`, matches. A weak tag matches only in a weak comparison (section 8.8.3.2). */
 function matches(list: string, etag: string, weakly: boolean): boolean {
   if (list.trim() === "*") return true;
   const tags = list.match(/(?:W\/)?"[\x21\x23-\x7e\x80-\xff]*"/g) ?? [];
   return tags.some((tag) => tag === etag || (weakly && tag === `W/${etag}`));
 }
 
-/** Section 13.1.5: only a strong validator will do, so that no two versions are ever joined. */
+/** Evaluates If-Range. Only a strong validator matches, so that a client never joins two versions (section 13.1.5). */
 function holdsIfRange(validator: string, given: Representation, nowMs: number): boolean {
   if (validator.includes('"')) return validator === given.etag;
   return parseHttpDate(validator, nowMs) === wholeSeconds(given.modifiedAtMs) && isSettled(given, nowMs);
 }
 
 /**
- * True once the second of the last change is over. Before, a date would not tell two changes apart (section 8.8.2.2), so
- * none is given out.
+ * Returns true once the second of the last change is over. Until then, Last-Modified is not sent, because it could not
+ * distinguish two changes in that second (section 8.8.2.2).
  */
 export function isSettled({ modifiedAtMs }: Representation, nowMs: number): boolean {
   return wholeSeconds(nowMs) > wholeSeconds(modifiedAtMs);
@@ -82,14 +82,14 @@ function wholeSeconds(ms: number): number {
   return ms - (ms % 1000);
 }
 
-/** `from` to `last`, to the end where there is none; or the last so many bytes. */
-type AskedRange = { from: number; last: number | undefined } | { lastBytes: number };
+/** A range from `from` to `last` or to the end of the file, or a suffix of `lastBytes` bytes. */
+type RequestedRange = { from: number; last: number | undefined } | { lastBytes: number };
 
 /**
- * Reads a Range field. Undefined, which means the whole: other units, malformed ones, and several ranges at once, which
- * no loader asks for and a server may ignore (section 14.2).
+ * Parses a Range field. Returns undefined, which selects the whole file, for another unit, a malformed field or several
+ * ranges. No loader requests several ranges, and a server may ignore them (section 14.2).
  */
-function parseRange(text: string): AskedRange | undefined {
+function parseRange(text: string): RequestedRange | undefined {
   const ranges = /^bytes=(?<list>.*)$/i.exec(text)?.groups?.["list"]?.split(",");
   const [range, ...others] = (ranges ?? []).map((each) => each.trim()).filter((each) => each !== "");
   const found = /^(?<from>\d*)-(?<last>\d*)$/.exec(range ?? "")?.groups;
@@ -100,13 +100,13 @@ function parseRange(text: string): AskedRange | undefined {
   return Number(last) < Number(from) ? undefined : { from: Number(from), last: Number(last) };
 }
 
-function slice(asked: AskedRange, sizeBytes: number): Selection {
-  if ("lastBytes" in asked) {
-    if (asked.lastBytes === 0) return { status: 416 };
-    // The last bytes of nothing are all of it, and Content-Range has no way to say so.
+function slice(requested: RequestedRange, sizeBytes: number): Selection {
+  if ("lastBytes" in requested) {
+    if (requested.lastBytes === 0) return { status: 416 };
+    // A suffix of an empty file is the whole file, which Content-Range cannot express.
     if (sizeBytes === 0) return { status: 200, from: 0, to: 0 };
-    return { status: 206, from: Math.max(0, sizeBytes - asked.lastBytes), to: sizeBytes };
+    return { status: 206, from: Math.max(0, sizeBytes - requested.lastBytes), to: sizeBytes };
   }
-  if (asked.from >= sizeBytes) return { status: 416 };
-  return { status: 206, from: asked.from, to: Math.min(sizeBytes, (asked.last ?? Infinity) + 1) };
+  if (requested.from >= sizeBytes) return { status: 416 };
+  return { status: 206, from: requested.from, to: Math.min(sizeBytes, (requested.last ?? Infinity) + 1) };
 }
