@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { HeadAccounts } from "../nodes/accounts/head-accounts.ts";
 import { Admission, defaultAdmissionLimits } from "../netboot/boot/admission.ts";
-import { bootOfToken } from "../netboot/boot/boot-number.ts";
+import { bootIdInToken } from "../netboot/boot/boot-id.ts";
 import { bootUrls } from "../netboot/boot/boot-urls.ts";
 import { NodeInitrds } from "../netboot/boot/node-initrds.ts";
 import { SmallInitrdStore } from "../nodes/image/initrd/small-initrd-store.ts";
@@ -137,7 +137,7 @@ export function createBootFiles(deps: Deps) {
     const files = await nodeFiles.of(node, directory, {
       ...(image && { image }),
       token: token ?? "0".repeat(64),
-      bootId: bootOfToken(token ?? "0".repeat(64)),
+      bootId: bootIdInToken(token ?? "0".repeat(64)),
       sshHostKey: await nodeStore.sshHostKey(node.id),
       logToken: credentials.logToken(node, hasTlsInitrd(image)),
       storage: {

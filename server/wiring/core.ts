@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { adoptState, claimNewState, isUsedState } from "../state/store/head-areas.ts";
 import { checkPresent } from "../state/store/database-file.ts";
-import { sequenceOf } from "../netboot/boot/boot-number.ts";
+import { bootIdTimestamp } from "../netboot/boot/boot-id.ts";
 import { bootUrls } from "../netboot/boot/boot-urls.ts";
 import type { Config } from "../state/config/config.ts";
 import { initializedMarker } from "../state/config/load.ts";
@@ -146,7 +146,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     directory,
     nodeTables,
     secretOf: (text) => credentials.tpmSecret(text),
-    isKexec: (node, bootId) => jobRules.of(node.id).rebooting?.kexec?.atMs === sequenceOf(bootId),
+    isKexec: (node, bootId) => jobRules.of(node.id).rebooting?.kexec?.atMs === bootIdTimestamp(bootId),
     refuse: refusals.record,
     clock,
   });

@@ -1,5 +1,5 @@
 import { formatBytes } from "../../common/sizes.ts";
-import { equal } from "../netboot/boot/boot-number.ts";
+import { equal } from "../netboot/boot/boot-id.ts";
 import type { Config } from "../state/config/config.ts";
 import { headName } from "../state/config/head-name.ts";
 import type { DhcpServer } from "../netboot/dhcp/server.ts";

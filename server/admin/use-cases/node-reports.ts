@@ -5,7 +5,7 @@ import type { KernelMessage } from "../../../common/kernel-messages.ts";
 import type { NextBoot, NextBootRequest } from "../../../common/next-boot.ts";
 import type { AssignedTask, TaskOutcome, TaskRequest } from "../../../common/tasks.ts";
 import type { NodeTasks } from "../../nodes/tasks/node-tasks.ts";
-import { bootOfToken } from "../../netboot/boot/boot-number.ts";
+import { bootIdInToken } from "../../netboot/boot/boot-id.ts";
 import type { Proof } from "../../netboot/boot/credentials.ts";
 import { type Clock, systemClock } from "../../base/lib/clock.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
@@ -95,7 +95,7 @@ export class NodeReportUseCases {
   ): Promise<boolean> {
     const { fastReboots, credentials, addresses } = this.#deps;
     // The reboot request is cleared first, because the node would receive it again as soon as it has a credential.
-    if (proof === "boot-token") await fastReboots.booted(node, bootOfToken(token), address);
+    if (proof === "boot-token") await fastReboots.booted(node, bootIdInToken(token), address);
     if (!(await credentials.exchange(node, token, digest))) return false;
     if (proof === "boot-token") addresses.finishBoot(node, this.#clock.nowMs());
     return true;

@@ -2,7 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import type { NodeSecret } from "../../state/model/node-secret.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
-import { bootNumber, bootToken, equal, isGenuine, readToken, sequenceOf } from "./boot-number.ts";
+import { createBootId, bootToken, equal, isGenuine, readToken, bootIdTimestamp } from "./boot-id.ts";
 import { KeyedDigest } from "../../../common/keyed-digest.ts";
 import { type Log, silentLog } from "../../base/lib/log.ts";
 
@@ -23,7 +23,7 @@ export type Proof = "boot-id" | "boot-token" | "spent-token" | "credential" | "n
 const saveAfterMs = 200;
 
 /**
- * Authenticates nodes. Each boot has an ID (boot-number.ts) and a one-time boot token. The node generates a credential and registers it
+ * Authenticates nodes. Each boot has an ID (boot-id.ts) and a one-time boot token. The node generates a credential and registers it
  * with the token. This exchange invalidates all earlier tokens, and is saved before the head responds.
  * Boot IDs are saved with a short delay. That is safe because the head needs only its key to verify an ID or a token.
  */
@@ -65,36 +65,36 @@ export class Credentials {
    * boot can still authenticate, until the agent of the new boot has logged in.
    */
   beginBoot(node: ClusterNode, nowMs: number): string {
-    const last = sequenceOf(this.#secrets.get(node.id)?.bootNonce ?? "");
-    const number = bootNumber(this.#headKey, node.id, {
+    const last = bootIdTimestamp(this.#secrets.get(node.id)?.bootNonce ?? "");
+    const bootId = createBootId(this.#headKey, node.id, {
       sequence: Math.max(nowMs, last + 1),
       random: this.#random(),
     });
-    this.#setNewest(node, number);
-    return number;
+    this.#setNewest(node, bootId);
+    return bootId;
   }
 
   /** Returns the state of a boot ID. `spent`: its boot token has been used. `unknown`: the ID is invalid, or a newer boot has started. */
-  stateOfBoot(node: ClusterNode, number: string): "current" | "spent" | "unknown" {
+  stateOfBoot(node: ClusterNode, bootId: string): "current" | "spent" | "unknown" {
     const secret = this.#secrets.get(node.id);
-    if (secret !== undefined && equal(secret.bootNonce, number))
+    if (secret !== undefined && equal(secret.bootNonce, bootId))
       return secret.spentOn === undefined ? "current" : "spent";
-    if (sequenceOf(number) <= sequenceOf(secret?.bootNonce ?? "")) return "unknown";
-    if (!isGenuine(this.#headKey, node.id, number)) return "unknown";
+    if (bootIdTimestamp(bootId) <= bootIdTimestamp(secret?.bootNonce ?? "")) return "unknown";
+    if (!isGenuine(this.#headKey, node.id, bootId)) return "unknown";
     // The head issued this ID but crashed before saving it.
-    this.#setNewest(node, number);
+    this.#setNewest(node, bootId);
     return "current";
   }
 
-  tokenOf(node: ClusterNode, number: string): string {
-    return bootToken(this.#headKey, node.id, number);
+  tokenOf(node: ClusterNode, bootId: string): string {
+    return bootToken(this.#headKey, node.id, bootId);
   }
 
   prove(node: ClusterNode, bearer: string): Proof {
-    if (sequenceOf(bearer) >= 0 && this.stateOfBoot(node, bearer) === "current") return "boot-id";
-    const number = readToken(this.#headKey, node.id, bearer);
-    if (number !== undefined) {
-      const state = this.stateOfBoot(node, number);
+    if (bootIdTimestamp(bearer) >= 0 && this.stateOfBoot(node, bearer) === "current") return "boot-id";
+    const bootId = readToken(this.#headKey, node.id, bearer);
+    if (bootId !== undefined) {
+      const state = this.stateOfBoot(node, bootId);
       return state === "unknown" ? "nothing" : state === "spent" ? "spent-token" : "boot-token";
     }
     const digest = createHash("sha256").update(bearer).digest("hex");

@@ -2,7 +2,7 @@ import type { NextBoot, NextBootRequest } from "../../../common/next-boot.ts";
 import { formatRoundedDuration } from "../../../common/time.ts";
 import type { BootAccess } from "../../netboot/boot/access.ts";
 import type { AddressBook } from "../../netboot/boot/address-book.ts";
-import { sequenceOf } from "../../netboot/boot/boot-number.ts";
+import { bootIdTimestamp } from "../../netboot/boot/boot-id.ts";
 import { type Clock, monotonicClock } from "../../base/lib/clock.ts";
 import type { BootScripts } from "../../netboot/boot/boot-scripts.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
@@ -65,7 +65,7 @@ export class FastRebootUseCases {
     if (boot.kind === "queued") return { kind: "later" };
     const atMs = this.#clock.nowMs();
     const previousImage = order.kexec?.previousImage ?? tracker.bootFactsOf(node).image ?? "";
-    const kexec = { atMs: sequenceOf(boot.bootId), startedAtMs: atMs, previousImage };
+    const kexec = { atMs: bootIdTimestamp(boot.bootId), startedAtMs: atMs, previousImage };
     // The order is stored first. From then on, the reports of the running system cannot mark the new boot as up.
     if (!(await this.#amend(node, { kexec }))) return { kind: "later" };
     this.absorbReport(node);
@@ -99,7 +99,7 @@ export class FastRebootUseCases {
     const order = jobRules.of(node.id).rebooting;
     // After a restore, a node that has booted since the backup logs in again without booting.
     if (order?.kexec === undefined && tracker.stateOf(node).phase === "up") return;
-    if (order?.kexec?.atMs === sequenceOf(bootId)) {
+    if (order?.kexec?.atMs === bootIdTimestamp(bootId)) {
       // The previous system needed its addresses for NFS until it ended.
       addresses.beginBoot(node);
       access.confirm(node, address);

@@ -1,7 +1,7 @@
 // A restore takes the inventory back, but not the secrets: running nodes use the present ones, and the old ones may have leaked.
 import type { DatabaseSync, SQLInputValue } from "node:sqlite";
 import { isDeepStrictEqual } from "node:util";
-import { refusingBootNumber, sequenceOf } from "../../netboot/boot/boot-number.ts";
+import { refusingBootId, bootIdTimestamp } from "../../netboot/boot/boot-id.ts";
 import { type RotatedSecret, rotatedSecrets } from "../../state/model/rotation.ts";
 import type { SlurmSetup } from "../../state/model/slurm.ts";
 import type { KeptKeys } from "../../state/model/trust.ts";
@@ -203,7 +203,7 @@ class Merge {
       if (isSameNode) {
         const newer = this.#later.credentials.get(node.id);
         const known = this.#backup.credentials.get(node.id)?.boot_nonce ?? "";
-        if (newer === undefined || sequenceOf(newer.boot_nonce) <= sequenceOf(known)) continue;
+        if (newer === undefined || bootIdTimestamp(newer.boot_nonce) <= bootIdTimestamp(known)) continue;
         // The exchange also makes the node announce that it is up, which the backup may not know.
         this.#write(
           saveCredential,
@@ -217,7 +217,7 @@ class Merge {
           if (value !== undefined) this.#write(upsertInto(table, "node_id", ["value"]), node.id, value);
         }
       } else if (later.node !== undefined || later.isKeyRetired === true)
-        this.#write(saveCredential, node.id, refusingBootNumber(this.#options.nowMs), "", null);
+        this.#write(saveCredential, node.id, refusingBootId(this.#options.nowMs), "", null);
       else returningNodes.push(name);
     }
     return { returningNodes, resetNodes };

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../../support/general/fast-check.ts";
 import {
-  bootNumber,
+  createBootId,
   bootToken,
   isGenuine,
   readToken,
-  sequenceOf,
-} from "../../../../server/netboot/boot/boot-number.ts";
+  bootIdTimestamp,
+} from "../../../../server/netboot/boot/boot-id.ts";
 import { KeyedDigest } from "../../../../common/keyed-digest.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { Credentials, type SecretStore } from "../../../../server/netboot/boot/credentials.ts";
@@ -189,12 +189,12 @@ test("boot IDs and tokens round-trip, and fail verification with another key, no
   const [key, other] = [new KeyedDigest("key"), new KeyedDigest("kez")];
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 47 }), fc.nat(), (sequence, id) => {
-      const number = bootNumber(key, id, { sequence, random: "01234567" });
+      const number = createBootId(key, id, { sequence, random: "01234567" });
       assert.equal(number.length, 40);
       assert.ok(
         isGenuine(key, id, number) && !isGenuine(other, id, number) && !isGenuine(key, id + 1, number),
       );
-      assert.equal(sequenceOf(number), sequence);
+      assert.equal(bootIdTimestamp(number), sequence);
       const token = bootToken(key, id, number);
       assert.equal(readToken(key, id, token), number);
       assert.equal(
