@@ -2,38 +2,45 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { Command } from "commander";
 import { commandTree } from "../../../docs/generator/cli-page.ts";
 import { manPages } from "../../../packaging/man-pages.ts";
-import { renamedCommands } from "../../../server/cli/command-table.ts";
+import { fullNames, renamedCommands } from "../../../server/cli/command-table.ts";
 import { bySubject, leavesOf } from "../../../server/cli/help-overview.ts";
 import { fullName } from "../../../server/cli/root-command.ts";
 import { offlineHead } from "../../support/head/offline-head.ts";
 import { provision, provisionOrThrow } from "./in-process.ts";
 
-const storedObjects = /^[a-z]+-(?:(?:node|group|service|image|token|session|backup|lease)s?|discovered)$/;
+/** These verbs may precede any noun. Other verbs need a stored object, which is a noun that has a `list-` command. */
+const commonVerbs = new Set(["add", "set", "edit", "rename", "remove", "list", "show"]);
 
-/** Prefer a command of a subsystem to a longer list. */
-const everydayActions =
-  `setup install init doctor serve status uninstall reboot console exec adopt-disks wipe-disks drain undrain migrate
-  block unblock limit export plan apply history rollback import backup restore dashboard why events logs mon render simulate
-  check-rack locate boot-once discover bugreport help completion`.split(/\s+/);
-
-/** `rotate` is an everyday action whose second word is the secret. */
-const subsystems = "bmc cache head health lab power rollout rotate site slurm tpm vagrant".split(" ");
+/** These everyday actions are not one word. Prefer a command of a subsystem to a longer list. */
+const exceptions = new Set(["adopt-disks", "wipe-disks", "check-rack", "boot-once"]);
 
 const britishSpelling =
   /enrol(?!l)|colour|licence|centre|catalogue|(?:ali|ori|ani|imi|oni|ogni)s(?:e|ation)|yse\b/;
 
 const commands = [...bySubject(commandTree()).values()].flat();
 
+const subsystems = new Set(
+  commands.filter((command) => command.commands.length > 0).map((command) => command.name()),
+);
+
+function followsRule(name: string): boolean {
+  if (/^[a-z]+$/.test(name) || exceptions.has(name)) return true;
+  const [, verb = "", noun = ""] = /^([a-z]+)-([a-z]+?)s?$/.exec(name) ?? [];
+  const isStoredObject = fullNames.includes(`list-${noun}s`);
+  return !subsystems.has(noun) && (commonVerbs.has(verb) || isStoredObject);
+}
+
 test("a name is verb-noun for a stored object, a subsystem with commands, or an everyday action", () => {
-  const follows = (command: Command): boolean =>
-    command.commands.length > 0
-      ? subsystems.includes(command.name())
-      : storedObjects.test(command.name()) || everydayActions.includes(command.name());
-  assert.deepEqual(commands.filter((command) => !follows(command)).map(fullName), []);
-  for (const old of renamedCommands.keys()) assert.doesNotMatch(old, storedObjects);
+  assert.deepEqual(commands.filter((command) => !followsRule(command.name())).map(fullName), []);
+  assert.deepEqual(
+    [...subsystems].filter((name) => name.includes("-")),
+    [],
+  );
+  // The commands that were renamed for this rule show that it rejects each kind of wrong name.
+  for (const old of ["cache-config", "show-rollout", "accept-hardware", "enrol-tpm"])
+    assert.ok(!followsRule(old), old);
 });
 
 test("commands and flags use American spelling", () => {

@@ -3,11 +3,18 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
+import { commandNames, fullNames } from "../../../server/cli/command-table.ts";
+import { nounOf } from "../../../server/cli/guesses/families.ts";
 import { fakeHead, headDirectory, page } from "./fake-head.ts";
 import { provision } from "./in-process.ts";
 import { image, newNode, upNode } from "./fixtures.ts";
 
 const names = "node n001\nnode n002\nnode login\ngroup compute\ngroup gpu\nimage debian-13\n";
+
+/** Returns what the first group of `pattern` matches in each of the names. */
+function matching(commands: readonly string[], pattern: RegExp): string[] {
+  return commands.flatMap((name) => pattern.exec(name)?.[1] ?? []);
+}
 
 describe("bash completion", () => {
   let script = "";
@@ -33,8 +40,6 @@ describe("bash completion", () => {
   }
 
   const cases: readonly (readonly [string, readonly string[]])[] = [
-    ["provision list-n", ["list-nodes"]],
-    ["provision ad", ["add-node", "adopt-disks", "add-group", "add-service", "add-token"]],
     ["provision list-nodes --gr", ["--group"]],
     ["provision list-nodes --group ", ["compute", "gpu"]],
     ["provision list-nodes --group c", ["compute"]],
@@ -54,16 +59,10 @@ describe("bash completion", () => {
     ["provision set-group compute --loader i", ["ipxe"]],
     ["provision list-nodes n001 ", []],
     ["provision add-node n", []],
-    ["provision health ", ["accept", "notify"]],
     ["provision tpm enroll n001 --fo", ["--forget"]],
     ["provision enrol-tpm n001 --fo", ["--forget"]],
     ["provision accept-hardware log", ["login"]],
-    ["provision help ev", ["events"]],
-    ["provision no", ["node"]],
-    ["provision help gr", ["group"]],
-    ["provision token ", ["add", "list", "remove"]],
     ["provision node reb", ["reboot"]],
-    ["provision remove s", ["service", "session"]],
     ["provision node show n00", ["n001", "n002"]],
     ["provision ls nodes --gr", ["--group"]],
     ["provision node power cy", ["cycle"]],
@@ -79,6 +78,28 @@ describe("bash completion", () => {
   ];
   for (const [line, words] of cases) {
     it(JSON.stringify(line), (context) => assert.deepEqual(offered(context, line), words));
+  }
+
+  // These words come from the command table, so that a new command needs no change here. The last column is one that must be among them.
+  const commandCases: readonly (readonly [string, readonly string[], string])[] = [
+    ["provision list-n", matching(commandNames, /^(list-n.*)/), "list-nodes"],
+    ["provision ad", matching(commandNames, /^(ad.*)/), "adopt-disks"],
+    ["provision no", [...matching(commandNames, /^(no.*)/), "node"], "node"],
+    ["provision help ev", matching(commandNames, /^(ev.*)/), "events"],
+    ["provision help gr", [...matching(commandNames, /^(gr.*)/), "group"], "group"],
+    ["provision health ", matching(fullNames, /^health (.*)/), "accept"],
+    ["provision token ", matching(fullNames, /^(\w+)-tokens?$/), "add"],
+    [
+      "provision remove s",
+      matching(fullNames, /^remove-(s.*)/).filter((noun) => nounOf(noun) !== undefined),
+      "session",
+    ],
+  ];
+  for (const [line, words, known] of commandCases) {
+    it(JSON.stringify(line), (context) => {
+      assert.ok(words.includes(known), known);
+      assert.deepEqual(offered(context, line).toSorted(), words.toSorted());
+    });
   }
 
   it("gets its names from the running head", async (context) => {
