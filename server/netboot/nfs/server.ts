@@ -12,10 +12,10 @@ import { fileVersion } from "../../base/os/file-version.ts";
 import { readOrEmpty, replaceFile } from "../../base/os/files.ts";
 import type { Loop } from "../../base/os/every.ts";
 import { Supervisor, type SupervisorStatus } from "../../base/os/supervisor.ts";
-import { type BackendName, type NfsBackend, runIn } from "./backend.ts";
+import { type BackendName, type NfsBackend, type Run, runIn } from "./backend.ts";
 import { chooseBackend } from "./choice.ts";
 import { clientsProblem, updateClients } from "./client-updates.ts";
-import { type ClientConfig, type NfsNodes, trackClients } from "./clients.ts";
+import { type ClientConfig, type NfsClients, type NfsNodes, trackClients } from "./clients.ts";
 import { type ExportConfig, type NfsExports, exportsOf } from "./exports.ts";
 import { ganeshaBackend, ganeshaConfigFile, recoveryDirectory } from "./ganesha.ts";
 import { hasHandleKey, prepareHandleSigning, signsHandles } from "./handle-signing.ts";
@@ -23,7 +23,7 @@ import { exportsFile, kernelBackend } from "./kernel.ts";
 import { lockRecorder } from "./lock-records.ts";
 import { isOwnFileSystem } from "./mounts.ts";
 import { portableMarker, type PortableRoots, type PortableRootsDeps } from "./portable-roots.ts";
-import { type ProbeResult, createProbe } from "./probe.ts";
+import { type Probe, type ProbeResult, createProbe } from "./probe.ts";
 import { nfsProgram, recordFile } from "./program.ts";
 import { findServers, withSystemDirectories } from "./servers-found.ts";
 import type { HeadProblem } from "../../state/problems/open-problem.ts";
@@ -74,150 +74,220 @@ export type NfsServerOptions = {
 
 /** Creates the head's NFS component. Throws if the configured directories cannot be exported. */
 export function createNfsServer(options: NfsServerOptions): NfsServer {
-  const { config, nodes, roots, accounts, log, exportsFile: listed = exportsFile } = options;
-  const { exports, problem: omitted } = availableExports(config);
-  const searchPath = withSystemDirectories(options.searchPath);
-  const direct = createProbe(exports);
-  const alive = async (): Promise<ProbeResult> => {
-    await options.reachable?.();
-    return direct.alive();
-  };
-  const probe = { ...direct, alive };
-  const run = runIn(searchPath);
-  const directory = path.join(config.stateDirectory, "nfs");
-  const isMember = config.isMember === true;
-  const clients = trackClients(config, nodes, roots && (() => roots.mounts.directories()));
-  const managesGroups = accounts !== undefined;
-  const kernel = kernelBackend({
-    exports,
-    clients,
-    managesGroups,
-    groupsVersion: () => groupsVersion(accounts),
-    directory,
-    run,
-    exportsFile: listed,
-    skipsGrace: isMember,
-    // The nodes of a pair continue with the other head.
-    isInUse: () => !isMember && nodes.anyRunning(),
-  });
-  // The mounts of the root files stay for as long as their exports do.
-  const releaseRoots = async (): Promise<void> =>
-    await roots?.mounts.stop(kernel.hasKeptExports() ? undefined : run);
-  let running: { supervisor: Supervisor; backend: BackendName } | undefined;
-  let recorder: Supervisor | undefined;
-  let updates: Loop | undefined;
+  const server = new Server(options);
   return {
-    exports,
-    start: async () => {
-      const { backend: wanted } = config.nfs;
-      const wasKernel =
-        kernel.hasKeptExports() || readRecord(recordFile(directory))?.command.file === kernel.command.file;
-      if (wanted === "none") {
-        // The administrator now manages the exports. Remove the exports file that a previous head may have left behind.
-        if (wasKernel) kernel.forget();
-        return;
-      }
-      if (omitted !== undefined) log.error({ problem: omitted }, "some directories are not exported");
-      prepareDirectories(exports);
-      claim(stateArea(directory));
-      // Ganesha would otherwise refuse to open files until the clients of this head's last term are back.
-      if (isMember) removeFound(directory, surveyEntry(recoveryDirectory(directory), nfsRecovery));
-      // The mounts come first, because a server without them would tell the nodes that their root no longer exists.
-      const mountsRoots = roots !== undefined && needsRootMounts(roots.mounts, nodes, directory);
-      if (mountsRoots) await roots.mounts.start({ wanted: roots.wanted, exports, run, log });
-      const found = await findServers(searchPath, run);
-      // File handles work only with the server that issued them, so running nodes keep Ganesha and its kind of handles.
-      const isGaneshaInUse = existsSync(ganeshaConfigFile(directory)) && nodes.anyRunning();
-      const keepsGanesha = wanted === "auto" && isGaneshaInUse && found.ganesha.program !== undefined;
-      let backend: NfsBackend = kernel;
-      if (chooseBackend(keepsGanesha ? "ganesha" : wanted, found) === "ganesha") {
-        const env = await ganeshaEnvironment({ directory, exports, log }, isGaneshaInUse);
-        backend = ganeshaBackend({
-          program: "ganesha.nfsd",
-          ...found.ganesha,
-          exports,
-          clients,
-          // Without the preloaded library, Ganesha would refuse the users that the head does not know.
-          managesGroups: managesGroups && "LD_PRELOAD" in env,
-          mountNamespace: mountsRoots ? readlinkSync("/proc/self/ns/mnt") : undefined,
-          directory,
-          env,
-        });
-      }
-      // The kernel server's exports file survives even a power cut, and the machine's own NFS service would export it.
-      if (wasKernel && backend !== kernel) await kernel.withdraw();
-      const paths = exports.directories.map((each) => each.path);
-      const supervisor = new Supervisor(
-        nfsProgram({
-          backend,
-          paths,
-          roots: () => clients().roots ?? [],
-          probe,
-          directory,
-          searchPath,
-          log,
-          endsWithHead: isMember,
-        }),
-        log,
-      );
-      running = { supervisor, backend: backend.name };
-      recorder = backend === kernel ? lockRecorder(directory, searchPath, log) : undefined;
-      // Nodes can boot without the recorder, so its failure appears only in the status.
-      await recorder?.apply().catch(() => undefined);
-      try {
-        await supervisor.apply();
-      } catch (error) {
-        await supervisor.stop();
-        await recorder?.stop();
-        await releaseRoots();
-        throw error;
-      }
-      if (backend === kernel) rmSync(ganeshaConfigFile(directory), { force: true });
-      updates = updateClients({ backend, status: () => supervisor.status(), log });
-    },
-    stop: async () => {
-      await updates?.stop();
-      await running?.supervisor.stop();
-      await recorder?.stop();
-      await releaseRoots();
-    },
-    leave: async () => {
-      await updates?.stop();
-      const isInUse = !isMember && running?.supervisor.hasInherited === true;
-      for (const each of [running?.supervisor, recorder]) await (isInUse ? each?.leave() : each?.stop());
-      await (isInUse ? roots?.mounts.stop() : releaseRoots());
-    },
-    status: () => {
-      const status = running?.supervisor.status() ?? notStarted(config.nfs.backend);
-      const own = status.message ?? clientsProblem(updates);
-      // The kernel's problem can have the same cause. Each of the others lasts, and must not hide another.
-      const others = {
-        kernel: own === undefined ? kernel.problem?.() : undefined,
-        omitted,
-        roots: roots?.mounts.problem(),
-        recorder: recorderProblem(recorder),
-      };
-      const problems = Object.entries(others).flatMap(([subject, text]): HeadProblem[] =>
-        text === undefined ? [] : [{ kind: "exports", subject, text }],
-      );
-      const message = [own ?? [], problems.map(({ text }) => text)].flat().join("; ");
-      return {
-        ...status,
-        ...(running === undefined ? {} : { backend: running.backend }),
-        ...(message !== "" && { message }),
-        problems,
-        unconfined: running?.backend === "ganesha" && isUnconfined(status, exports, directory),
-        exports: exports.directories.map(({ path, access }) => ({ path, access })),
-      };
-    },
-    checkExports: () =>
-      Promise.all(
-        [...exports.directories.map(({ path }) => path), ...(clients().roots ?? [])].map(async (path) => ({
-          path,
-          ...(await probe.serves(path)),
-        })),
-      ),
+    exports: server.exports,
+    start: () => server.start(),
+    stop: () => server.stop(),
+    leave: () => server.leave(),
+    status: () => server.status(),
+    checkExports: () => server.checkExports(),
   };
+}
+
+class Server {
+  readonly exports: NfsExports;
+  readonly #options: NfsServerOptions;
+  /** Names the configured directories that cannot be exported, and why. */
+  readonly #omitted: string | undefined;
+  readonly #searchPath: string;
+  readonly #run: Run;
+  readonly #directory: string;
+  readonly #isMember: boolean;
+  readonly #probe: Probe;
+  readonly #clients: () => NfsClients;
+  readonly #kernel: ReturnType<typeof kernelBackend>;
+  #running: { supervisor: Supervisor; backend: BackendName } | undefined;
+  #recorder: Supervisor | undefined;
+  #updates: Loop | undefined;
+
+  constructor(options: NfsServerOptions) {
+    const { config, nodes, roots, accounts } = options;
+    const { exports, problem } = availableExports(config);
+    this.exports = exports;
+    this.#options = options;
+    this.#omitted = problem;
+    this.#searchPath = withSystemDirectories(options.searchPath);
+    this.#run = runIn(this.#searchPath);
+    this.#directory = path.join(config.stateDirectory, "nfs");
+    this.#isMember = config.isMember === true;
+    this.#probe = probeWhenReachable(exports, options.reachable);
+    this.#clients = trackClients(config, nodes, roots && (() => roots.mounts.directories()));
+    this.#kernel = kernelBackend({
+      exports,
+      clients: this.#clients,
+      managesGroups: accounts !== undefined,
+      groupsVersion: () => groupsVersion(accounts),
+      directory: this.#directory,
+      run: this.#run,
+      exportsFile: options.exportsFile ?? exportsFile,
+      skipsGrace: this.#isMember,
+      // The nodes of a pair continue with the other head.
+      isInUse: () => !this.#isMember && nodes.anyRunning(),
+    });
+  }
+
+  async start(): Promise<void> {
+    const { config, log } = this.#options;
+    const wanted = config.nfs.backend;
+    const wasKernel = this.#wasKernel();
+    if (wanted === "none") {
+      // The administrator manages the exports, so the exports file of a previous head must not stay.
+      if (wasKernel) this.#kernel.forget();
+      return;
+    }
+
+    if (this.#omitted !== undefined)
+      log.error({ problem: this.#omitted }, "some directories are not exported");
+    prepareDirectories(this.exports);
+    this.#prepareState();
+    // The mounts come first, because a server without them would tell the nodes that their root no longer exists.
+    const hasRootMounts = await this.#mountRoots();
+
+    const backend = await this.#selectBackend(wanted, hasRootMounts);
+    const isKernel = backend === this.#kernel;
+    // The kernel server's exports file survives even a power cut, and the machine's own NFS service would export it.
+    if (wasKernel && !isKernel) await this.#kernel.withdraw();
+
+    const supervisor = await this.#launch(backend);
+    if (isKernel) rmSync(ganeshaConfigFile(this.#directory), { force: true });
+    this.#updates = updateClients({ backend, status: () => supervisor.status(), log });
+  }
+
+  async stop(): Promise<void> {
+    await this.#updates?.stop();
+    await this.#running?.supervisor.stop();
+    await this.#recorder?.stop();
+    await this.#releaseRoots();
+  }
+
+  async leave(): Promise<void> {
+    await this.#updates?.stop();
+    const supervisor = this.#running?.supervisor;
+    const isInUse = !this.#isMember && supervisor?.hasInherited === true;
+    for (const each of [supervisor, this.#recorder]) await (isInUse ? each?.leave() : each?.stop());
+    await (isInUse ? this.#options.roots?.mounts.stop() : this.#releaseRoots());
+  }
+
+  status(): NfsStatus {
+    const running = this.#running;
+    const status = running?.supervisor.status() ?? notStarted(this.#options.config.nfs.backend);
+    const own = status.message ?? clientsProblem(this.#updates);
+    // The kernel's problem can have the same cause. Each of the others lasts, and must not hide another.
+    const others = {
+      kernel: own === undefined ? this.#kernel.problem?.() : undefined,
+      omitted: this.#omitted,
+      roots: this.#options.roots?.mounts.problem(),
+      recorder: recorderProblem(this.#recorder),
+    };
+    const problems = Object.entries(others).flatMap(([subject, text]): HeadProblem[] =>
+      text === undefined ? [] : [{ kind: "exports", subject, text }],
+    );
+    const message = [own ?? [], problems.map(({ text }) => text)].flat().join("; ");
+    return {
+      ...status,
+      ...(running === undefined ? {} : { backend: running.backend }),
+      ...(message !== "" && { message }),
+      problems,
+      unconfined: running?.backend === "ganesha" && isUnconfined(status, this.exports, this.#directory),
+      exports: this.exports.directories.map(({ path, access }) => ({ path, access })),
+    };
+  }
+
+  checkExports(): ReturnType<NfsServer["checkExports"]> {
+    const paths = [...this.exports.directories.map(({ path }) => path), ...(this.#clients().roots ?? [])];
+    return Promise.all(paths.map(async (path) => ({ path, ...(await this.#probe.serves(path)) })));
+  }
+
+  /** Returns true if the previous head used the kernel's server. */
+  #wasKernel(): boolean {
+    if (this.#kernel.hasKeptExports()) return true;
+    return readRecord(recordFile(this.#directory))?.command.file === this.#kernel.command.file;
+  }
+
+  #prepareState(): void {
+    const directory = this.#directory;
+    claim(stateArea(directory));
+    // Ganesha would otherwise refuse to open files until the clients of this head's last term are back.
+    if (this.#isMember) removeFound(directory, surveyEntry(recoveryDirectory(directory), nfsRecovery));
+  }
+
+  /** Returns false if the root files need no mounts. */
+  async #mountRoots(): Promise<boolean> {
+    const { roots, nodes, log } = this.#options;
+    if (roots === undefined || !needsRootMounts(roots.mounts, nodes, this.#directory)) return false;
+    await roots.mounts.start({ wanted: roots.wanted, exports: this.exports, run: this.#run, log });
+    return true;
+  }
+
+  /** The mounts of the root files stay for as long as their exports do. */
+  async #releaseRoots(): Promise<void> {
+    await this.#options.roots?.mounts.stop(this.#kernel.hasKeptExports() ? undefined : this.#run);
+  }
+
+  async #selectBackend(wanted: BackendName | "auto", hasRootMounts: boolean): Promise<NfsBackend> {
+    const { nodes, accounts, log } = this.#options;
+    const { exports } = this;
+    const directory = this.#directory;
+    const found = await findServers(this.#searchPath, this.#run);
+    // File handles work only with the server that issued them, so running nodes keep Ganesha and its kind of handles.
+    const isGaneshaInUse = existsSync(ganeshaConfigFile(directory)) && nodes.anyRunning();
+    const keepsGanesha = wanted === "auto" && isGaneshaInUse && found.ganesha.program !== undefined;
+    if (chooseBackend(keepsGanesha ? "ganesha" : wanted, found) !== "ganesha") return this.#kernel;
+
+    const env = await ganeshaEnvironment({ directory, exports, log }, isGaneshaInUse);
+    return ganeshaBackend({
+      program: "ganesha.nfsd",
+      ...found.ganesha,
+      exports,
+      clients: this.#clients,
+      // Without the preloaded library, Ganesha would refuse the users that the head does not know.
+      managesGroups: accounts !== undefined && "LD_PRELOAD" in env,
+      mountNamespace: hasRootMounts ? readlinkSync("/proc/self/ns/mnt") : undefined,
+      directory,
+      env,
+    });
+  }
+
+  /** Starts or adopts the server's process. The kernel's server also gets a recorder of its locks. */
+  async #launch(backend: NfsBackend): Promise<Supervisor> {
+    const { log } = this.#options;
+    const program = nfsProgram({
+      backend,
+      paths: this.exports.directories.map((each) => each.path),
+      roots: () => this.#clients().roots ?? [],
+      probe: this.#probe,
+      directory: this.#directory,
+      searchPath: this.#searchPath,
+      log,
+      endsWithHead: this.#isMember,
+    });
+    const supervisor = new Supervisor(program, log);
+    this.#running = { supervisor, backend: backend.name };
+    this.#recorder =
+      backend === this.#kernel ? lockRecorder(this.#directory, this.#searchPath, log) : undefined;
+    // Nodes can boot without the recorder, so its failure appears only in the status.
+    await this.#recorder?.apply().catch(() => undefined);
+    try {
+      await supervisor.apply();
+    } catch (error) {
+      await supervisor.stop();
+      await this.#recorder?.stop();
+      await this.#releaseRoots();
+      throw error;
+    }
+    return supervisor;
+  }
+}
+
+/** Returns a probe whose health check first waits until the head has its address. */
+function probeWhenReachable(exports: NfsExports, reachable: NfsServerOptions["reachable"]): Probe {
+  const probe = createProbe(exports);
+  const alive = async (): Promise<ProbeResult> => {
+    await reachable?.();
+    return probe.alive();
+  };
+  return { ...probe, alive };
 }
 
 /** Returns undefined while an account source fails, because the kernel's cached groups are then better than new ones. */
