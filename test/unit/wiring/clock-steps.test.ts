@@ -45,17 +45,19 @@ test("a step of the clock reaches every method onClockStep of a head", async (t)
   await step();
 
   const { result } = await profiler.post("Profiler.takePreciseCoverage");
-  const reached = result
-    .filter(({ functions }) =>
-      functions.some(({ functionName, ranges }) => functionName === "onClockStep" && ranges[0]!.count > 0),
-    )
-    .map(({ url }) => fileURLToPath(url));
+  const reached = new Set(
+    result
+      .filter(({ functions }) =>
+        functions.some(({ functionName, ranges }) => functionName === "onClockStep" && ranges[0]!.count > 0),
+      )
+      .map(({ url }) => fileURLToPath(url)),
+  );
   const listeners = globSync("**/*.ts", { cwd: server })
     .map((file) => join(server, file))
     .filter((file) => /^ +(?:readonly )?onClockStep(?:\(| =)/m.test(readFileSync(file, "utf8")));
   assert.ok(listeners.length > 0);
   assert.deepEqual(
-    listeners.filter((file) => !reached.includes(file)),
+    listeners.filter((file) => !reached.has(file)),
     [],
     "add these objects to server/wiring/clock-steps.ts, or call them from their owner's onClockStep",
   );
