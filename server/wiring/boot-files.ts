@@ -2,13 +2,13 @@ import { join } from "node:path";
 import { HeadAccounts } from "../nodes/accounts/head-accounts.ts";
 import { Admission, defaultAdmissionLimits } from "../netboot/boot/admission.ts";
 import { bootIdInToken } from "../netboot/boot/boot-id.ts";
+import type { BootPlans } from "../netboot/boot/boot-plans.ts";
 import { bootUrls } from "../netboot/boot/boot-urls.ts";
 import { NodeInitrds } from "../netboot/boot/node-initrds.ts";
 import { SmallInitrdStore } from "../nodes/image/initrd/small-initrd-store.ts";
 import { OneTimeFiles } from "../nodes/boot-once/files.ts";
 import { RackCaches } from "../netboot/caches/rack-caches.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
-import type { Log } from "../base/lib/log.ts";
 import { identityOf } from "../state/model/boot-identity.ts";
 import { hostArchitecture } from "../state/model/image-architecture.ts";
 import { hasTlsInitrd, type ImageVersion } from "../state/model/image.ts";
@@ -21,57 +21,52 @@ import { rootDiskSource } from "../nodes/overlay/root-disk-source.ts";
 import { templateDirectory } from "../paths.ts";
 import { createTemplates, type Templates } from "../base/template/engine.ts";
 import type { UseCaseDeps } from "../admin/use-cases/deps.ts";
-import type { Stores } from "../state/store/stores.ts";
-import { type BootAccessParts, type Booting, createBooting } from "../netboot/boot/create.ts";
+import { type Booting, createBooting } from "../netboot/boot/create.ts";
 import type { RootForm } from "../netboot/boot/root-arguments.ts";
 import { exportsOf, rootFileMount, rootMount } from "../netboot/nfs/exports.ts";
 import { PortableRoots } from "../netboot/nfs/portable-roots.ts";
 import type { Config } from "../state/config/config.ts";
 import { hostRefusal } from "../state/model/isolation.ts";
 
-type Shared =
+type Deps = Pick<
+  UseCaseDeps,
   | "config"
   | "catalog"
-  | "directory"
   | "urls"
+  | "directory"
+  | "nodeTables"
+  | "nodeStore"
+  | "rotationStore"
+  | "diskOwners"
+  | "wipeOrders"
+  | "oneTimeOrders"
   | "tracker"
+  | "credentials"
+  | "access"
+  | "exchanges"
   | "slurm"
   | "registry"
   | "runningNodes"
-  | "serialReports";
-type Deps = Stores & BootAccessParts & Pick<UseCaseDeps, Shared> & { log: Log };
+  | "serialReports"
+  | "log"
+>;
+
+const previewToken = "0".repeat(64);
+const elapsedMs = (): number => performance.now();
 
 /** The objects that render what a node boots. `accounts` is undefined unless nodes get the head's accounts. */
 export type BootFiles = ReturnType<typeof createBootFiles>;
 
 export function createBootFiles(deps: Deps) {
-  const { config, catalog, directory, urls, tracker, credentials, nodeStore, rotationStore, log } = deps;
+  const { config, catalog, urls, directory, nodeTables, nodeStore, tracker, exchanges, log } = deps;
   const urls6 = config.ipv6 === undefined ? undefined : bootUrls(config.ipv6.address, config.ports.http);
+
+  // These give a node its root and its initrd, from the head or from a rack cache.
   const wantsPortableRoots = config.nfs.portableRoots === true || config.isMember === true;
   const portableRoots = new PortableRoots(wantsPortableRoots && config.nfs.backend !== "none");
   const rootArgument = rootArgumentOf(config, portableRoots);
-  const accounts = config.accounts.enabled ? new HeadAccounts(config, log) : undefined;
-  const authority = (): string => deps.registry.authorityCertificate();
-  const nodeFiles = new NodeFiles(
-    config,
-    urls.base,
-    authority,
-    () => rotationStore.hostKeyChanges(),
-    deps.runningNodes.current,
-  );
-  if (accounts !== undefined) nodeFiles.addSource(accountSource(accounts));
-  nodeFiles.addSource(deps.slurm.fileSource);
-  nodeFiles.addSource(netconsoleSource(config.recovery.netconsole));
-  const smallInitrds = new SmallInitrdStore(join(config.stateDirectory, "initrds"), log, () =>
-    performance.now(),
-  );
-  const initrds = new NodeInitrds({
-    config,
-    directory,
-    nodeTables: deps.nodeTables,
-    files: smallInitrds,
-    log,
-  });
+  const smallInitrds = new SmallInitrdStore(join(config.stateDirectory, "initrds"), log, elapsedMs);
+  const initrds = new NodeInitrds({ config, directory, nodeTables, files: smallInitrds, log });
   const caches: RackCaches = new RackCaches({
     networks: config.networks.filter(
       ({ cache }) => cache && hostRefusal(config.isolation, "rack cache", cache.address) === undefined,
@@ -82,9 +77,18 @@ export function createBootFiles(deps: Deps) {
     smallInitrdOf: (node, image) => initrds.upcoming(node, image),
     log,
   });
+
+  // These decide what a node boots and when, and give it its script.
   const oneTimeFiles = new OneTimeFiles(config.stateDirectory);
-  const booting: Booting = createBooting({
-    ...deps,
+  const { bootPlans, bootQueue, oneTimeBoots, bootScripts }: Booting = createBooting({
+    directory,
+    catalog,
+    tracker,
+    exchanges,
+    credentials: deps.credentials,
+    access: deps.access,
+    serialReports: deps.serialReports,
+    oneTimeOrders: deps.oneTimeOrders,
     oneTimeFiles,
     caches,
     initrds,
@@ -93,32 +97,26 @@ export function createBootFiles(deps: Deps) {
     bootFactsOf: (node) => tracker.bootFactsOf(node),
     // The compiler runs while the machine fetches its kernel and initrd.
     onBoot: ({ architecture }) => {
-      if (architecture !== hostArchitecture) void nodeFiles.crossPrograms.of(architecture);
+      if (architecture !== hostArchitecture) void crossPrograms.of(architecture);
     },
     urls: { ipv4: urls, ipv6: urls6 },
     clock,
     templates: { ipxe: templatesOf("ipxe"), grub: templatesOf("grub"), pxelinux: templatesOf("pxelinux") },
     record: tracker.record,
     admission: new Admission({ ...defaultAdmissionLimits, machines: config.boot.concurrent }),
-    elapsedMs: () => performance.now(),
+    elapsedMs,
     image: config.image,
     unknownMachines: config.unknownMachines,
     kernelArguments: config.kernelArguments,
     rebootsByDefault: config.recovery.reboot,
     rootArgument,
+    log,
   });
-  const { bootPlans } = booting;
-  nodeFiles.addSource(
-    rootDiskSource({
-      catalog,
-      planOf: (node) => bootPlans.planOf(node),
-      urlsOf: (node, image) => {
-        const mac = node.macs[0] ?? tracker.subjectOf(node)?.mac;
-        return mac === undefined ? [] : bootPlans.rootUrls(identityOf(mac, node), node, image);
-      },
-      elapsedMs: () => performance.now(),
-    }),
-  );
+
+  // These render a node's files, for its boot and while it runs.
+  const accounts = config.accounts.enabled ? new HeadAccounts(config, log) : undefined;
+  const nodeFiles = createNodeFiles(deps, accounts, bootPlans);
+  const { crossPrograms } = nodeFiles;
   const liveUpdates = new LiveUpdates({
     config,
     directory,
@@ -128,41 +126,97 @@ export function createBootFiles(deps: Deps) {
     bootedImage: (node) => tracker.bootFactsOf(node).image,
     phaseOf: (node) => tracker.stateOf(node).phase,
     hostKeyOf: (node) => nodeStore.sshHostKey(node.id),
-    authority,
+    authority: () => deps.registry.authorityCertificate(),
   });
-  const overlay: UseCaseDeps["overlay"] = async (node, token, given) => {
-    const image =
-      given ?? (token === undefined ? bootPlans.planOf(node).image : bootPlans.scriptedImage(node));
-    const owner = deps.diskOwners.of(node.machineId);
+  const overlay = overlayRenderer(deps, bootPlans, nodeFiles, liveUpdates);
+  const templateView: UseCaseDeps["templateView"] = (node) => nodeFiles.templateView(node, directory);
+  const nextBoots = new NextBoots({
+    config,
+    directory,
+    catalog,
+    tracker,
+    exchanges,
+    nodeFiles,
+    bootPlans,
+    oneTimeBoots,
+  });
+
+  return {
+    urls6,
+    portableRoots,
+    rootArgument,
+    accounts,
+    nodeFiles,
+    crossPrograms,
+    initrds,
+    smallInitrds,
+    oneTimeFiles,
+    caches,
+    bootPlans,
+    bootQueue,
+    oneTimeBoots,
+    bootScripts,
+    liveUpdates,
+    nextBoots,
+    overlay,
+    templateView,
+  };
+}
+
+/** Creates the renderer of node files, with the features that add files of their own. */
+function createNodeFiles(
+  { config, catalog, urls, tracker, registry, rotationStore, runningNodes, slurm }: Deps,
+  accounts: HeadAccounts | undefined,
+  bootPlans: BootPlans,
+): NodeFiles {
+  const nodeFiles = new NodeFiles(
+    config,
+    urls.base,
+    () => registry.authorityCertificate(),
+    () => rotationStore.hostKeyChanges(),
+    runningNodes.current,
+  );
+  if (accounts !== undefined) nodeFiles.addSource(accountSource(accounts));
+  nodeFiles.addSource(slurm.fileSource);
+  nodeFiles.addSource(netconsoleSource(config.recovery.netconsole));
+  nodeFiles.addSource(
+    rootDiskSource({
+      catalog,
+      planOf: (node) => bootPlans.planOf(node),
+      urlsOf: (node, image) => {
+        const mac = node.macs[0] ?? tracker.subjectOf(node)?.mac;
+        return mac === undefined ? [] : bootPlans.rootUrls(identityOf(mac, node), node, image);
+      },
+      elapsedMs,
+    }),
+  );
+  return nodeFiles;
+}
+
+/** Returns a function that renders a node's overlay with its secrets. Without a boot token, it renders a preview. */
+function overlayRenderer(
+  { directory, nodeStore, credentials, diskOwners, wipeOrders }: Deps,
+  bootPlans: BootPlans,
+  nodeFiles: NodeFiles,
+  liveUpdates: LiveUpdates,
+): UseCaseDeps["overlay"] {
+  return async (node, token, given) => {
+    const isPreview = token === undefined;
+    const image = given ?? (isPreview ? bootPlans.planOf(node).image : bootPlans.scriptedImage(node));
+    const owner = diskOwners.of(node.machineId);
     const files = await nodeFiles.of(node, directory, {
       ...(image && { image }),
-      token: token ?? "0".repeat(64),
-      bootId: bootIdInToken(token ?? "0".repeat(64)),
+      token: token ?? previewToken,
+      bootId: bootIdInToken(token ?? previewToken),
       sshHostKey: await nodeStore.sshHostKey(node.id),
       logToken: credentials.logToken(node, hasTlsInitrd(image)),
       storage: {
         mark: credentials.storageMark(owner),
         owner,
-        wipe: token === undefined ? undefined : await deps.wipeOrders.carry(node.id, token),
+        wipe: isPreview ? undefined : await wipeOrders.carry(node.id, token),
       },
     });
     return liveUpdates.forBoot(node, files, image);
-  };
-  const templateView: UseCaseDeps["templateView"] = (node) => nodeFiles.templateView(node, directory);
-  const { crossPrograms } = nodeFiles;
-  const forBoots = { portableRoots, rootArgument, initrds, smallInitrds, oneTimeFiles };
-  return {
-    ...forBoots,
-    ...booting,
-    urls6,
-    accounts,
-    nodeFiles,
-    crossPrograms,
-    caches,
-    liveUpdates,
-    nextBoots: new NextBoots({ ...deps, ...booting, nodeFiles }),
-    overlay,
-    templateView,
   };
 }
 

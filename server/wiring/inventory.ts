@@ -3,8 +3,7 @@ import { commandLineMeter } from "../netboot/boot/command-line-meter.ts";
 import { newFitErrors } from "../netboot/boot/fit-errors.ts";
 import { probeAddresses } from "../netboot/dhcp/probe-addresses.ts";
 import { headName } from "../state/config/head-name.ts";
-import { reservedAddresses } from "../standby/membership.ts";
-import { Inventory, type NodeRecords } from "../state/inventory/inventory.ts";
+import { Inventory, type InventoryDeps, type NodeRecords } from "../state/inventory/inventory.ts";
 import type { LiveDirectory } from "../state/inventory/live-directory.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
 import type { Ipv4 } from "../base/lib/ipv4.ts";
@@ -26,7 +25,6 @@ type Deps = Pick<
   | "credentials"
   | "history"
   | "nodeStore"
-  | "pair"
   | "removedMachines"
   | "running"
   | "runningNodes"
@@ -34,21 +32,17 @@ type Deps = Pick<
   | "tracker"
   | "urls"
 > &
-  Pick<BootFiles, "nodeFiles" | "rootArgument"> & { directory: LiveDirectory; records: NodeRecords };
+  Pick<BootFiles, "nodeFiles" | "rootArgument"> & {
+    directory: LiveDirectory;
+    records: NodeRecords;
+    memberAddresses: () => readonly Ipv4[];
+  };
 
 /** Creates the inventory, with the checks that other features apply to each change. */
 export function createInventory(deps: Deps): Inventory {
-  const { catalog, config, directory, nodeFiles, pair, rootArgument, slurm, tracker, urls } = deps;
-  const name = headName(config);
-  // Validation caches its results for each site object, so the roster is read through a getter.
-  const site = {
-    ...config,
-    get memberAddresses() {
-      return pair === undefined ? [] : reservedAddresses(pair.membership().roster);
-    },
-  };
-  const images = { directory, catalog, defaultImage: config.image };
-  const programChecks = new ProgramChecks({ ...images, nodeFiles });
+  const { catalog, config, directory, nodeFiles, slurm, tracker } = deps;
+  const defaultImage = config.image;
+  const programChecks = new ProgramChecks({ directory, catalog, defaultImage, nodeFiles });
   return new Inventory({
     store: deps.nodeStore,
     removedMachines: deps.removedMachines,
@@ -58,38 +52,52 @@ export function createInventory(deps: Deps): Inventory {
     renderFaults: (nodes, proposed) => nodeFiles.faults(nodes, proposed),
     dependentNodes: (stored, proposed) => nodeFiles.dependentNodes(stored, proposed),
     fitErrors: (nodes, proposed) =>
-      newFitErrors({ directory, catalog, defaultImage: config.image, tracker }, nodes, proposed),
+      newFitErrors({ directory, catalog, defaultImage, tracker }, nodes, proposed),
     fileErrors: async (nodes, proposed, warn) => {
       for (const warning of await inSlices(fileWarnings(nodeFiles, nodes, proposed))) warn(warning);
-      const conflicts = await newImageConflicts(images, nodes, proposed);
+      const conflicts = await newImageConflicts({ directory, catalog, defaultImage }, nodes, proposed);
       return [...conflicts, ...(await programChecks.errors(nodes, proposed, warn))];
     },
     storedFileErrors: () => programChecks.storedErrors(),
     checkServers: (proposed) => checkSlurmInventory({ cluster: slurm, directory, catalog }, proposed),
     isUp: (node) => tracker.stateOf(node).phase === "up",
     probeAddresses: (ips) => probeAddresses(config, ips),
-    view: () => ({
-      directory,
-      site,
-      hasImage: (reference) => catalog.find(reference) !== undefined,
-      headName: name,
-      runningAt: deps.runningNodes.nodeAt,
-      isLost: (node) => tracker.stateOf(node).phase === "lost",
-      leasedTo: (ip) => leasedTo(deps, ip),
-      dnsRecords: config.networkServices.dnsRecords,
-      commandLineLength: commandLineMeter({ site: config, catalog, urls, rootArgument }),
-      baseArguments: (image = config.image) => [
-        ...(catalog.find(image)?.kernelArguments ?? []),
-        ...config.kernelArguments,
-      ],
-      get discovered() {
-        return tracker.discovered();
-      },
-      nowMs: clock.nowMs(),
-      removedMachines: deps.removedMachines,
-      makeMachineId: (seed) => deps.credentials.machineId(seed ?? randomBytes(16).toString("hex")),
-      makeSshHostKey: () => generateSshHostKey("provision"),
-    }),
+    view: createView(deps),
+  });
+}
+
+/** Returns a function that collects the facts against which a change is planned. */
+function createView(deps: Deps): InventoryDeps["view"] {
+  const { catalog, config, directory, rootArgument, tracker, urls } = deps;
+  const name = headName(config);
+  // Validation caches its results for each site object, so the roster is read through a getter.
+  const site = {
+    ...config,
+    get memberAddresses() {
+      return deps.memberAddresses();
+    },
+  };
+  return () => ({
+    directory,
+    site,
+    hasImage: (reference) => catalog.find(reference) !== undefined,
+    headName: name,
+    runningAt: deps.runningNodes.nodeAt,
+    isLost: (node) => tracker.stateOf(node).phase === "lost",
+    leasedTo: (ip) => leasedTo(deps, ip),
+    dnsRecords: config.networkServices.dnsRecords,
+    commandLineLength: commandLineMeter({ site: config, catalog, urls, rootArgument }),
+    baseArguments: (image = config.image) => [
+      ...(catalog.find(image)?.kernelArguments ?? []),
+      ...config.kernelArguments,
+    ],
+    get discovered() {
+      return tracker.discovered();
+    },
+    nowMs: clock.nowMs(),
+    removedMachines: deps.removedMachines,
+    makeMachineId: (seed) => deps.credentials.machineId(seed ?? randomBytes(16).toString("hex")),
+    makeSshHostKey: () => generateSshHostKey("provision"),
   });
 }
 

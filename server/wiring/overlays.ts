@@ -8,29 +8,46 @@ import { hasTlsInitrd } from "../state/model/image.ts";
 import { isPublic } from "../nodes/overlay/files/public-part.ts";
 import type { Core } from "./core.ts";
 
+type Deps = Pick<
+  Core,
+  | "config"
+  | "directory"
+  | "credentials"
+  | "access"
+  | "addresses"
+  | "exchanges"
+  | "identities"
+  | "bootPlans"
+  | "initrds"
+  | "nodeFiles"
+  | "nodeNics"
+  | "overlay"
+>;
+
 /** Assembles the two parts of each node's overlay. `dhcp` is undefined in proxy mode. */
-export function overlaysOf(core: Core, dhcp: Pick<DhcpServer, "isLeased"> | undefined): Overlays {
-  const { config, credentials, access, addresses, exchanges, bootPlans, nodeFiles, directory } = core;
+export function overlaysOf(deps: Deps, dhcp: Pick<DhcpServer, "isLeased"> | undefined): Overlays {
+  const { config, directory, credentials, access, addresses, exchanges, identities } = deps;
+  const { bootPlans, initrds, nodeFiles, nodeNics, overlay } = deps;
   return new Overlays({
     credentials,
     access,
     addresses,
     exchanges,
-    initrds: core.initrds,
+    initrds,
     scriptedImage: (node) => bootPlans.scriptedImage(node),
-    identify: (node, { identity, ...caller }) => core.identities.admit(node, caller, identity),
+    identify: (node, { identity, ...caller }) => identities.admit(node, caller, identity),
     publicArchive: async (node, { bootId, address }, image) => {
-      const nics = await core.nodeNics.filesFor(node);
+      const nics = await nodeNics.filesFor(node);
       return overlayArchive([
         ...nodeFiles.publicPart(node, directory, bootId, image),
         ...nics,
         ...dhcpServerFiles({ config, nodeIp: node.ip, caller: address, isLeased: dhcp?.isLeased }),
-        { ...textFile("/provision/tpm.env", initrdSettings(core.identities.rulesOf(node))), place: "initrd" },
+        { ...textFile("/provision/tpm.env", initrdSettings(identities.rulesOf(node))), place: "initrd" },
       ]);
     },
     secretArchive: async (node, token, image) => {
-      const files = await core.overlay(node, token, image);
-      core.nodeNics.boots(node);
+      const files = await overlay(node, token, image);
+      nodeNics.boots(node);
       return overlayArchive(hasTlsInitrd(image) ? files.filter((file) => !isPublic(file)) : files);
     },
   });

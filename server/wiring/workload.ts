@@ -31,8 +31,8 @@ type Deps = Pick<
 export function createWorkload(
   deps: Deps,
 ): Pick<UseCaseDeps, "slurm" | "registry" | "runningNodes" | "frontend"> {
-  const { config, database, directory, jobRules, labDriver, nodeChecks, pair, searchPath, tracker, log } =
-    deps;
+  const { config, database, nodeTables, directory, tracker, credentials, jobRules, nodeChecks } = deps;
+  const { labDriver, pair, searchPath, log } = deps;
   const name = headName(config);
   const slurm: SlurmCluster = new SlurmCluster({
     config,
@@ -46,7 +46,7 @@ export function createWorkload(
     hasLabDriver: labDriver !== undefined,
   });
   const registry: Registry = new Registry({
-    store: new TrustStore(database, deps.nodeTables, (binding) => registry.restore(binding)),
+    store: new TrustStore(database, nodeTables, (binding) => registry.restore(binding)),
     nodes: directory.nodes,
     jobRules: (nodeId) => slurm.mexecRules(nodeId, jobRules.of(nodeId)),
     inputs: () => [directory.revision(), jobRules.revision(), slurm.setup],
@@ -59,16 +59,14 @@ export function createWorkload(
     rootJobs: config.cluster.rootJobs,
     gossipSlowdown: config.cluster.gossipSlowdown,
   });
-  const runningNodes: RunningNodeWatch = new RunningNodeWatch({ ...deps, registry });
-  const addressOf: Registry["addressOf"] = (node) => registry.addressOf(node);
-  const memberNumberOf: Registry["numberOf"] = (nodeId) => registry.numberOf(nodeId);
-  const frontend = new Frontend({
+  const runningNodes: RunningNodeWatch = new RunningNodeWatch({ directory, tracker, credentials, registry });
+  const frontend: Frontend = new Frontend({
     config,
     directory,
     jobRules,
     isUnready: (node) => isUnready(tracker, node),
-    addressOf,
-    memberNumberOf,
+    addressOf: (node) => registry.addressOf(node),
+    memberNumberOf: (nodeId) => registry.numberOf(nodeId),
     searchPath,
     log,
   });

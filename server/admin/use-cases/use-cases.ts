@@ -51,7 +51,8 @@ import { SitePlanner } from "../site-plan/site-planner.ts";
 export type UseCases = ReturnType<typeof createUseCases>;
 
 export function createUseCases(deps: UseCaseDeps) {
-  const { bmc, power, powerTargets } = deps;
+  const { config, directory, inventory, history, tracker, tasks, registry, slurm, frontend } = deps;
+  const { bmc, power, powerTargets, log } = deps;
   const problems = new ProblemList(deps);
   const status = new StatusUseCases(deps, problems);
   const tokens = new TokenUseCases(deps);
@@ -62,7 +63,7 @@ export function createUseCases(deps: UseCaseDeps) {
   const fastReboots = new FastRebootUseCases(deps, power, systemClock);
   const discovery = new DiscoveryUseCases(deps);
   const backups = new BackupUseCases(deps);
-  /** The use cases that implement operations. */
+  /** The use cases that implement operations. Each operation names those that it uses. */
   const features = {
     bmc,
     bootOnce: new BootOnceUseCases(deps),
@@ -78,17 +79,20 @@ export function createUseCases(deps: UseCaseDeps) {
     jobRules,
     notifications: new NotificationUseCases(deps, problemFinder(deps, problems)),
     power,
-    rackCheck: new RackCheckUseCases({ ...deps, discovery }),
+    rackCheck: new RackCheckUseCases({ config, directory, tracker, registry, tasks, power, discovery, log }),
     rollouts: new RolloutUseCases(deps, { jobRules, diagnose }, systemClock),
     rotations: new RotationUseCases(deps, systemClock),
     slurm: new SlurmUseCases(deps, { nodes, groups }),
     slurmUpgrades: new SlurmUpgradeUseCases({
-      ...deps,
+      config,
+      slurm,
+      catalog: deps.catalog,
+      running: deps.running,
       backUp: async () => (await backups.create("manual")).file,
     }),
   };
   const sitePlanner = new SitePlanner(deps);
-  const actions = new ActionUseCases({ ...features, history: deps.history });
+  const actions = new ActionUseCases({ ...features, history });
   return {
     ...features,
     actions,
@@ -96,7 +100,7 @@ export function createUseCases(deps: UseCaseDeps) {
     nodes,
     groups,
     sitePlanner,
-    cluster: new ClusterUseCases({ ...deps, sitePlanner }),
+    cluster: new ClusterUseCases({ config, inventory, history, frontend, sitePlanner }),
     queries: new InventoryQueryUseCases(deps),
     selection: new SelectionUseCases(deps, problems),
     diagnose,
@@ -115,7 +119,7 @@ export function createUseCases(deps: UseCaseDeps) {
     discovered: { list: () => listDiscovered(deps), bmcs: () => listDiscoveredBmcs(deps) },
     events: new EventUseCases(deps),
     nodeLogs: new NodeLogUseCases(deps),
-    nodeReports: new NodeReportUseCases({ ...deps, fastReboots }),
+    nodeReports: createNodeReports(deps, fastReboots),
     snapshots: { create: () => createSnapshot(deps) },
     backups,
     storedData: { problems: () => storedDataProblems(deps) },
@@ -123,4 +127,30 @@ export function createUseCases(deps: UseCaseDeps) {
     metrics: new MetricsUseCases(deps, problems),
     tokens,
   };
+}
+
+function createNodeReports(deps: UseCaseDeps, fastReboots: FastRebootUseCases): NodeReportUseCases {
+  return new NodeReportUseCases({
+    directory: deps.directory,
+    tracker: deps.tracker,
+    storage: deps.storage,
+    crashes: deps.crashes,
+    incidents: deps.incidents,
+    reportWatch: deps.reportWatch,
+    credentials: deps.credentials,
+    access: deps.access,
+    addresses: deps.addresses,
+    registry: deps.registry,
+    jobRules: deps.jobRules,
+    wipeOrders: deps.wipeOrders,
+    tasks: deps.tasks,
+    initrds: deps.initrds,
+    nodeChecks: deps.nodeChecks,
+    healthDrains: deps.healthDrains,
+    liveUpdates: deps.liveUpdates,
+    nextBoots: deps.nextBoots,
+    frontend: deps.frontend,
+    slurm: deps.slurm,
+    fastReboots,
+  });
 }

@@ -75,11 +75,55 @@ export type Booting = {
   bootScripts: BootScripts;
 };
 
-export function createBooting(
-  deps: Omit<BootPlansDeps & BootQueueDeps & OneTimeBootsDeps & BootScriptsDeps, keyof Booting>,
-): Booting {
-  const bootPlans = new BootPlans(deps);
-  const bootQueue = new BootQueue({ ...deps, bootPlans });
-  const parts = { bootPlans, bootQueue, oneTimeBoots: new OneTimeBoots({ ...deps, bootQueue }) };
-  return { ...parts, bootScripts: new BootScripts({ ...deps, ...parts }) };
+type BootingDeps = Required<
+  Omit<BootPlansDeps & BootQueueDeps & OneTimeBootsDeps & BootScriptsDeps, keyof Booting>
+>;
+
+export function createBooting(deps: BootingDeps): Booting {
+  const { directory, catalog, urls, rootArgument, caches, access, clock } = deps;
+  const bootPlans = new BootPlans({
+    directory,
+    catalog,
+    urls,
+    rootArgument,
+    caches,
+    bootFactsOf: deps.bootFactsOf,
+    image: deps.image,
+    kernelArguments: deps.kernelArguments,
+    rebootsByDefault: deps.rebootsByDefault,
+  });
+  const bootQueue = new BootQueue({ bootPlans, admission: deps.admission, elapsedMs: deps.elapsedMs });
+  const oneTimeBoots = new OneTimeBoots({
+    directory,
+    access,
+    bootQueue,
+    clock,
+    oneTimeOrders: deps.oneTimeOrders,
+    oneTimeFiles: deps.oneTimeFiles,
+    tracker: deps.tracker,
+    log: deps.log,
+  });
+  const bootScripts = new BootScripts({
+    directory,
+    catalog,
+    urls,
+    rootArgument,
+    caches,
+    access,
+    clock,
+    bootPlans,
+    bootQueue,
+    oneTimeBoots,
+    templates: deps.templates,
+    credentials: deps.credentials,
+    exchanges: deps.exchanges,
+    initrds: deps.initrds,
+    serialReports: deps.serialReports,
+    unknownMachines: deps.unknownMachines,
+    nodeSeenAt: deps.nodeSeenAt,
+    firmwareOf: deps.firmwareOf,
+    onBoot: deps.onBoot,
+    record: deps.record,
+  });
+  return { bootPlans, bootQueue, oneTimeBoots, bootScripts };
 }

@@ -8,23 +8,30 @@ import { StorageWatch } from "./storage-watch.ts";
 import { Tracker, type TrackerDeps } from "./tracker.ts";
 import type { Stores } from "../../state/store/stores.ts";
 
-type Deps = Stores & Pick<TrackerDeps, "directory" | "onOffered"> & { log: Log; retryLog: Log };
+type Deps = Pick<Stores, "database" | "nodeTables" | "bootStore"> &
+  Required<Pick<TrackerDeps, "directory" | "onOffered">> & { log: Log; retryLog: Log };
 
 /** The tracker, and the objects that record events in it. */
 export type Tracking = ReturnType<typeof createTracking>;
 
 export function createTracking(deps: Deps) {
-  const { database, bootStore, directory, log, retryLog } = deps;
-  const tracker = new Tracker({ ...deps, store: bootStore, clock, log: retryLog });
-  const recording = { record: tracker.record, subjectOf: tracker.subjectOf.bind(tracker), clock, log };
-  const clocks = { clock, elapsedMs: () => performance.now() };
-  const incidents = new IncidentLog({ store: new IncidentStore(database), tracker, ...clocks });
+  const { database, nodeTables, bootStore, directory, onOffered, log, retryLog } = deps;
+  const tracker = new Tracker({ directory, store: bootStore, onOffered, clock, log: retryLog });
+  const { record } = tracker;
+  const subjectOf = tracker.subjectOf.bind(tracker);
+  const elapsedMs = (): number => performance.now();
+  const storage = new StorageWatch({ nodeTables, record, subjectOf, clock, log });
+  const refusals = new RefusalLog({ record, subjectOf, clock, log });
+  const incidents = new IncidentLog({ store: new IncidentStore(database), tracker, clock, elapsedMs });
   const storedMilestone = bootStore.lastMilestone.bind(bootStore);
-  return {
+  const crashes = new CrashWatch({
+    directory,
     tracker,
-    storage: new StorageWatch({ nodeTables: deps.nodeTables, ...recording }),
-    refusals: new RefusalLog(recording),
     incidents,
-    crashes: new CrashWatch({ directory, tracker, incidents, storedMilestone, ...clocks, log: retryLog }),
-  };
+    storedMilestone,
+    clock,
+    elapsedMs,
+    log: retryLog,
+  });
+  return { tracker, storage, refusals, incidents, crashes };
 }

@@ -7,6 +7,17 @@ import { BmcUseCases } from "./use-cases.ts";
 export type Bmcs = { bmcSetups: BmcSetups; bmc: BmcUseCases };
 
 export function createBmcs(deps: Omit<BmcSetupsDeps, "findResponder"> & Power): Bmcs {
-  const bmcSetups = new BmcSetups({ ...deps, findResponder: responderFinder(deps.config) });
-  return { bmcSetups, bmc: new BmcUseCases({ ...deps, bmcSetups }) };
+  const { config, directory, tracker, bmcAccounts, tasks, power, powerTargets, memberAddresses } = deps;
+  const bmcSetups = new BmcSetups({
+    config,
+    directory,
+    tracker,
+    bmcAccounts,
+    tasks,
+    power,
+    powerTargets,
+    memberAddresses,
+    findResponder: responderFinder(config),
+  });
+  return { bmcSetups, bmc: new BmcUseCases({ directory, tracker, bmcAccounts, bmcSetups, power }) };
 }

@@ -7,21 +7,27 @@ import type { Log } from "../../base/lib/log.ts";
 import type { Tracking } from "../../netboot/tracker/create.ts";
 import type { Stores } from "../../state/store/stores.ts";
 
-type Deps = Stores &
-  Tracking &
+type Deps = Pick<Stores, "nodeTables" | "jobRules"> &
+  Pick<Tracking, "tracker" | "storage"> &
   Pick<NodeChecksDeps, "directory" | "crashProblemOf"> & { config: Config; retryLog: Log };
 
 /** These take a node that fails a health check out of service. */
 export type Health = { nodeChecks: NodeChecks; healthDrains: HealthDrains; nodeNics: NodeNics };
 
 export function createHealth(deps: Deps): Health {
-  const { directory, jobRules, tracker, retryLog: log } = deps;
-  const nodeNics = new NodeNics(deps);
+  const { config, directory, nodeTables, tracker, storage, jobRules, crashProblemOf, retryLog: log } = deps;
+  const nodeNics = new NodeNics({ config, directory, nodeTables, tracker, retryLog: log });
   const nodeChecks = new NodeChecks({
-    ...deps,
+    config,
+    directory,
+    nodeTables,
+    tracker,
+    storage,
     nodeNics,
-    log,
+    jobRules,
+    crashProblemOf,
     clock,
+    log,
   });
   const healthDrains = new HealthDrains({ checks: nodeChecks, directory, jobRules, tracker, clock, log });
   return { nodeChecks, healthDrains, nodeNics };
