@@ -42,7 +42,8 @@ export class MemberList {
       const boots = membership.members
         .filter(({ boot }, at) => boot !== snapshot.boots[at])
         .map(({ id, boot }) => [id, boot] as const);
-      return { snapshot, boots };
+      // The responses are kept by their delta, so the cache of deltas also bounds their memory.
+      return { snapshot, boots, responses: new WeakMap<Buffer, Buffer>() };
     },
   });
 
@@ -57,10 +58,12 @@ export class MemberList {
 
   /** Returns a `MemberListDelta` as JSON, for an agent whose list has the digest `have`. */
   async since(have: string, nowMs: number): Promise<Buffer> {
-    const { snapshot, boots } = this.#withLaterBoots(await this.#membership(nowMs));
+    const { snapshot, boots, responses } = this.#withLaterBoots(await this.#membership(nowMs));
     const { delta } = await this.#delta(snapshot, have);
-    const response: MemberListDelta = { delta: delta.toString("base64"), boots };
-    return Buffer.from(JSON.stringify(response));
+    return responses.getOrInsertComputed(delta, () => {
+      const response: MemberListDelta = { delta: delta.toString("base64"), boots };
+      return Buffer.from(JSON.stringify(response));
+    });
   }
 
   /**

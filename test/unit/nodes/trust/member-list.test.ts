@@ -124,3 +124,9 @@ test("an agent accepts an older head's list, and recovers from a delta that does
   assert.deepEqual(list, registry.current());
   await assert.rejects(client.fetch(damaged), /does not match its digest/);
 });
+
+test("a restarted head encodes the whole list once for all agents", async () => {
+  const head = new MemberList(largeRegistry());
+  const responses = await Promise.all(["aa", "bb", "cc"].map((unknown) => head.since(unknown, 0)));
+  assert.equal(new Set(responses).size, 1);
+});
