@@ -6,7 +6,7 @@ import { execa } from "execa";
 import { removeTreeSync } from "../common/remove-tree.ts";
 import { AppError } from "../server/base/lib/errors.ts";
 import { requireProgram } from "../server/base/os/processes.ts";
-import { describeError } from "../server/cli/output/problem.ts";
+import { describeError } from "../server/cli/output/errors.ts";
 import { installationRoot, provisionVersion } from "../server/paths.ts";
 import { buildDebianPackage, buildNodeImageDeb } from "./debian-package.ts";
 import { type Release, writeDebianTree } from "./debian-tree.ts";

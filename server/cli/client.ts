@@ -14,8 +14,8 @@ import type {
 } from "../admin/api/routes.ts";
 import { AppError, errnoOf, type ErrorCode, exitStatusOf } from "../base/lib/errors.ts";
 import { limits } from "../base/lib/limits.ts";
-import type { ProblemDetails } from "../state/model/responses/problems.ts";
-import { socketError } from "./output/problem.ts";
+import type { ProblemDetails } from "../state/model/responses/errors.ts";
+import { socketError } from "./output/errors.ts";
 import type { RemoteHead } from "./remote-head.ts";
 
 type HttpRequest = { method: Method; path: string; body?: object };
@@ -243,7 +243,7 @@ function decodeError(response: http.IncomingMessage, body: string): AppError {
       "internal",
       `unexpected response from the head (HTTP ${response.statusCode}): ${body.slice(0, 200)}`,
     );
-  return new AppError(code as ErrorCode, detail, { faults: errors, reason, hint });
+  return new AppError(code as ErrorCode, detail, { errors, reason, hint });
 }
 
 /** Requests are typed from this release's routes, so only an older head can lack a route or reject a field as unknown. */

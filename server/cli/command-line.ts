@@ -4,7 +4,7 @@ import { AppError } from "../base/lib/errors.ts";
 import { asksForOverview, commandsNeeded, loadCommands, shortNamesBySubject } from "./command-table.ts";
 import { respellFlags } from "./guesses/flag-spellings.ts";
 import { respell } from "./guesses/spellings.ts";
-import { describeError, exitStatusOfError, interruptedStatus } from "./output/problem.ts";
+import { describeError, exitStatusOfError, interruptedStatus } from "./output/errors.ts";
 import { createRootCommand, helpWidth } from "./root-command.ts";
 import type { CliContext } from "./run.ts";
 

@@ -6,7 +6,7 @@ import { dirname, join, resolve } from "node:path";
 import { escapeControls } from "../../common/escape-controls.ts";
 import { decodeText } from "../base/lib/decode-text.ts";
 import { AppError, formatError, messageOf } from "../base/lib/errors.ts";
-import { interruptedStatus } from "./output/problem.ts";
+import { interruptedStatus } from "./output/errors.ts";
 import type { CliContext } from "./run.ts";
 
 /** Begins the lines with which the command reports errors at the top of the file. */
@@ -39,12 +39,12 @@ export class EditedFile {
   }
 
   /** Puts an error above the text, which moves the lines that it names. */
-  showError({ message, faults, hint }: AppError, advice: string): void {
+  showError({ message, errors, hint }: AppError, advice: string): void {
     const ending = hint === undefined ? [advice] : [`try: ${hint}`, advice];
-    const height = 1 + faults.length + ending.length;
-    const details = faults.map((fault) => {
-      const line = /:(\d+)(?::\d+)?$/.exec(fault.source ?? "")?.[1];
-      return `  ${formatError(line === undefined ? fault : { ...fault, source: `line ${Number(line) + height}` })}`;
+    const height = 1 + errors.length + ending.length;
+    const details = errors.map((error) => {
+      const line = /:(\d+)(?::\d+)?$/.exec(error.source ?? "")?.[1];
+      return `  ${formatError(line === undefined ? error : { ...error, source: `line ${Number(line) + height}` })}`;
     });
     const notice = [message, ...details, ...ending].map((line) => `${noticeMark}${escapeControls(line)}\n`);
     writeFileSync(this.path, notice.join("") + this.read());

@@ -1,5 +1,5 @@
 import { AppError } from "../base/lib/errors.ts";
-import { usageError } from "./output/problem.ts";
+import { usageError } from "./output/errors.ts";
 
 /** Commands that work on the files, processes or network of the machine that they run on. */
 const localCommands: ReadonlySet<string> = new Set([

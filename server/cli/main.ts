@@ -1,7 +1,7 @@
 import { fstatSync, writeFileSync } from "node:fs";
 import { AppError, errnoOf, messageOf } from "../base/lib/errors.ts";
 import { printError, runCommandLine } from "./command-line.ts";
-import { interruptedStatus } from "./output/problem.ts";
+import { interruptedStatus } from "./output/errors.ts";
 import type { CliContext } from "./run.ts";
 
 let interrupt: AbortController | undefined;

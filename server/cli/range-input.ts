@@ -5,7 +5,7 @@ import { parseMac } from "../base/lib/mac.ts";
 import { isNodeName } from "../state/model/node.ts";
 import { emptyRange, emptySelection, isSearch, noNodeText, rangeOfNames } from "../state/model/node-range.ts";
 import { nodeNames } from "./head-lists.ts";
-import { usageError } from "./output/problem.ts";
+import { usageError } from "./output/errors.ts";
 import type { Run } from "./run.ts";
 import { inputName, readInputFile } from "./text-file.ts";
 

@@ -4,7 +4,7 @@ import http from "node:http";
 import https from "node:https";
 import { getCACertificates } from "node:tls";
 import { AppError, errnoOf, messageOf } from "../base/lib/errors.ts";
-import { usageError } from "./output/problem.ts";
+import { usageError } from "./output/errors.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -94,7 +94,7 @@ export class Run<Options = object> {
       : { config: loadConfig(file) };
     if (error !== undefined) {
       this.terminal.err(`provision: warning: ${error.message}; continuing without the invalid keys`);
-      for (const fault of error.faults) this.terminal.err(`  ${formatError(fault)}`);
+      for (const each of error.errors) this.terminal.err(`  ${formatError(each)}`);
     }
     for (const warning of config.warnings ?? []) this.log().warn({}, formatError(warning));
     for (const ignored of ignoredArgumentErrors(config.kernelArguments))

@@ -58,17 +58,17 @@ export async function readEntries(
   warn?: (message: string) => void,
 ): Promise<Entries> {
   const { readSiteEntries } = await import("./site-entries.ts");
-  const { entries, faults, warnings } = readSiteEntries(directory, names);
+  const { entries, errors, warnings } = readSiteEntries(directory, names);
   for (const warning of warnings) warn?.(warning);
   // Only the head knows whether the cluster needs these files.
-  const unreadFiles = faults.map(({ source = "", message }) => ({ source, message }));
+  const unreadFiles = errors.map(({ source = "", message }) => ({ source, message }));
   return { siteFiles: entries, ...(unreadFiles.length > 0 && { unreadFiles }) };
 }
 
 async function requireSources(text: string, file: string): Promise<SourceFile[]> {
-  const { checkFaults } = await import("../state/inventory/file/read-cluster.ts");
-  const { sources, faults } = await readSources(text, file);
-  checkFaults(file, faults);
+  const { throwIfInvalid } = await import("../state/inventory/file/read-cluster.ts");
+  const { sources, errors } = await readSources(text, file);
+  throwIfInvalid(file, errors);
   return sources;
 }
 
@@ -77,14 +77,14 @@ export async function readSources(
   text: string,
   file: string,
   shownAs = file,
-): Promise<{ sources: SourceFile[]; faults: ValidationError[] }> {
+): Promise<{ sources: SourceFile[]; errors: ValidationError[] }> {
   const { parseClusterYaml } = await import("../state/inventory/file/cluster-schema.ts");
   const { fileReferences } = await import("../state/inventory/file/file-references.ts");
   const { contentUnavailable } = await import("../state/inventory/file/source-content.ts");
   const { SourceReader } = await import("./source-reader.ts");
   const yaml = parseClusterYaml(text, file);
   const reader = new SourceReader(directoryOf(file));
-  const faults: ValidationError[] = [];
+  const errors: ValidationError[] = [];
   for (const { path, from, isSecret } of fileReferences(yaml.value)) {
     try {
       reader.add(from);
@@ -92,7 +92,7 @@ export async function readSources(
       const { line, column } = yaml.positionOf(path);
       const isWithheld =
         isSecret && error instanceof Error && ["ENOENT", "EACCES"].includes(errnoOf(error.cause) ?? "");
-      faults.push({
+      errors.push({
         source: `${shownAs}:${line}:${column}`,
         path,
         message: messageOf(error),
@@ -101,7 +101,7 @@ export async function readSources(
       if (reader.isFull) break;
     }
   }
-  return { sources: reader.files, faults };
+  return { sources: reader.files, errors };
 }
 
 /** Returns the real path of the directory that holds a file, or undefined for standard input and pipes. */

@@ -3,7 +3,7 @@ import { basename, dirname, join, relative } from "node:path";
 import { messageOf, orUndefined, type ValidationError } from "../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../base/lib/limits.ts";
 import { definitionErrors } from "../nodes/image/definition-errors.ts";
-import { contentFault, contentUnavailable } from "../state/inventory/file/source-content.ts";
+import { contentError, contentUnavailable } from "../state/inventory/file/source-content.ts";
 import {
   bytesOf,
   itemOf,
@@ -17,16 +17,16 @@ import { pathErrors } from "../state/site-files/tree.ts";
 import { PrivateFiles } from "./private-files.ts";
 import { withSlurmPrivacy } from "./slurm-privacy.ts";
 
-type Found = { entries: SiteEntry[]; faults: ValidationError[]; warnings: string[] };
+type Found = { entries: SiteEntry[]; errors: ValidationError[]; warnings: string[] };
 
 /**
  * Reads the templates, Slurm's files and the image definitions of a site, whose real path is `directory`.
  * It never leaves that directory, because root may apply a checkout that other people have written.
  */
 export function readSiteEntries(directory: string, names: readonly string[] = storedNames): Found {
-  const found: Found = { entries: [], faults: [], warnings: [] };
+  const found: Found = { entries: [], errors: [], warnings: [] };
   const onError = (source: string, error: unknown): void =>
-    void found.faults.push({ source, path: [], message: messageOf(error) });
+    void found.errors.push({ source, path: [], message: messageOf(error) });
   const checkLink = (place: string): void => {
     const target = realpathSync(place);
     if (/^\.\.(?:\/|$)/.test(relative(directory, target)))
@@ -40,18 +40,18 @@ export function readSiteEntries(directory: string, names: readonly string[] = st
     const { path } = each.entry;
     try {
       const entry = withContent(each);
-      const fault = contentFault(path, bytesOf(entry));
+      const error = contentError(path, bytesOf(entry));
       const isPrivate = each.file !== undefined && privateFiles.has(each.file.place, each.file.mode);
-      if (fault === undefined)
+      if (error === undefined)
         found.entries.push(withSlurmPrivacy(entry, directory, isPrivate, found.warnings));
       else {
-        const source = fault.line === undefined ? path : `${path}:${fault.line}`;
-        const message = fault.message.replace(`${source} `, "");
-        found.faults.push({
+        const source = error.line === undefined ? path : `${path}:${error.line}`;
+        const message = error.message.replace(`${source} `, "");
+        found.errors.push({
           source,
           path: [],
           message,
-          ...(fault.isUnavailable && { reason: contentUnavailable }),
+          ...(error.isUnavailable && { reason: contentUnavailable }),
         });
       }
     } catch (error) {
@@ -59,7 +59,7 @@ export function readSiteEntries(directory: string, names: readonly string[] = st
     }
   }
   const misplaced = pathErrors(siteFilesOf(found.entries));
-  found.faults.push(...misplaced);
+  found.errors.push(...misplaced);
   return {
     ...found,
     entries: found.entries.filter(({ path }) => !misplaced.some(({ source }) => source === path)),
@@ -67,7 +67,7 @@ export function readSiteEntries(directory: string, names: readonly string[] = st
 }
 
 /** Leaves out the largest image definitions until the rest is within the limits. Those are still parsed, and can be built from the directory. */
-function storable(directory: string, listed: readonly Listed[], { faults, warnings }: Found): Listed[] {
+function storable(directory: string, listed: readonly Listed[], { errors, warnings }: Found): Listed[] {
   const items = [...Map.groupBy(listed, ({ entry }) => itemOf(entry.path))]
     .map(([item, parts]) => ({
       item,
@@ -80,18 +80,18 @@ function storable(directory: string, listed: readonly Listed[], { faults, warnin
   let bytes = 0;
   for (const { item, parts, isImage, size } of items) {
     const definition = parts.find(({ entry }) => entry.path === `${item}/image.yaml`)?.file?.place;
-    const obstacle =
+    const refusal =
       limitError(bytes + size, kept.length + parts.length) ?? (definition && layoutError(definition));
-    if (obstacle === undefined) {
+    if (refusal === undefined) {
       kept.push(...parts);
       bytes += size;
-    } else if (!isImage) faults.push({ source: item, path: [], message: obstacle });
-    else if (definition === undefined) warnings.push(`${item} is not stored: ${obstacle}`);
+    } else if (!isImage) errors.push({ source: item, path: [], message: refusal });
+    else if (definition === undefined) warnings.push(`${item} is not stored: ${refusal}`);
     else {
       const name = basename(item);
-      faults.push(...definitionErrors(join(directory, "images.d"), name));
+      errors.push(...definitionErrors(join(directory, "images.d"), name));
       warnings.push(
-        `${item} is not stored: ${obstacle}; build it with provision build-image ${name} --definition ${join(directory, item)}`,
+        `${item} is not stored: ${refusal}; build it with provision build-image ${name} --definition ${join(directory, item)}`,
       );
     }
   }

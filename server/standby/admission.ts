@@ -121,7 +121,7 @@ export function identityError(
   message: string,
 ): AppError {
   return new AppError("invalid", `this machine cannot join as a ${role}`, {
-    faults: [{ path: [field], message }],
+    errors: [{ path: [field], message }],
   });
 }
 

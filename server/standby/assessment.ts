@@ -11,7 +11,7 @@ import { otherHead, type RosterMember } from "./membership.ts";
 import { blockingProblem } from "./problems.ts";
 
 /** Other parts of the head report their problems through these functions. */
-export type Findings = {
+export type PairChecks = {
   /** Checks this machine now, and publishes the result. */
   refresh: () => Promise<void>;
   /** Reads the other head's result now. */
@@ -21,15 +21,15 @@ export type Findings = {
   /** Describes a disk, file server or link whose files this head cannot copy. */
   missingSource: () => string | undefined;
   /** These two return why a handover must not start: because of the standby, or of this head's nodes or configuration. */
-  standbyObstacle: () => PairProblem | undefined;
-  ownObstacle: () => PairProblem | undefined;
+  standbyRefusal: () => PairProblem | undefined;
+  ownRefusal: () => PairProblem | undefined;
 };
 
 export type AssessmentDeps = {
   configurations: Pick<Configurations, "current" | "fallbackReason">;
   machine: MemberMachine;
   member: HeadMember;
-  findings: Findings;
+  pairChecks: PairChecks;
   /** Returns why the last attempt to give all members a vote has failed. */
   seatFailure: () => string | undefined;
 };
@@ -60,7 +60,7 @@ export class Assessment {
 
   /** Returns the results of the periodic checks, and `more` problems. */
   status(more: readonly PairProblem[] = []): HeadsResponse {
-    const { configurations, machine, member, findings, seatFailure } = this.#deps;
+    const { configurations, machine, member, pairChecks, seatFailure } = this.#deps;
     const reason = member.role() === "active" ? configurations.fallbackReason() : undefined;
     const fallback = reason && {
       ...reason,
@@ -73,7 +73,7 @@ export class Assessment {
       status: member.status(),
       observe: (id) => machine.observe(id),
       seatFailure: seatFailure(),
-      others: [...machine.problems(), ...[fallback ?? []].flat(), ...findings.problems(), ...more],
+      others: [...machine.problems(), ...[fallback ?? []].flat(), ...pairChecks.problems(), ...more],
     });
     return reason === undefined ? view : { ...view, configurationError: reason.message };
   }
@@ -139,25 +139,25 @@ export class Assessment {
   }
 
   async #checkMachine(): Promise<void> {
-    const { machine, findings } = this.#deps;
+    const { machine, pairChecks } = this.#deps;
     // A member that is known to be down would only delay the result.
     const areAllUp = this.#deps.machine
       .membership()
       .roster.members.every(({ id }) => machine.observe(id) !== undefined);
-    await Promise.all([findings.refresh(), areAllUp ? machine.checkPeers() : undefined]);
+    await Promise.all([pairChecks.refresh(), areAllUp ? machine.checkPeers() : undefined]);
   }
 
   /** Publishes this head's files, and lets the standby rehearse with them. Returns what could not be checked. */
   async checkBothHeads(limitMs: number): Promise<PairProblem[]> {
-    const { machine, member, findings } = this.#deps;
+    const { machine, member, pairChecks } = this.#deps;
     const peer = otherHead(this.#deps.machine.membership());
     // No check can change the verdict then, and checks would slow down the members that are joining.
     if (!member.status().hasMajority || peer?.seat?.votes !== true) return [];
     const check = async (): Promise<PairProblem[]> => {
-      await findings.refresh();
+      await pairChecks.refresh();
       if (machine.observe(peer.id) === undefined) return [];
       const [doubts] = await Promise.all([this.#requestRehearsal(peer, limitMs), machine.checkPeers()]);
-      await Promise.all([findings.reread(), machine.poll()]);
+      await Promise.all([pairChecks.reread(), machine.poll()]);
       return doubts;
     };
     const late = {

@@ -7,11 +7,11 @@ import { Readable } from "node:stream";
 import { json } from "node:stream/consumers";
 import type { TLSSocket } from "node:tls";
 import express, { type RequestHandler, type Router } from "express";
-import { problemHandler } from "../netboot/http/problem.ts";
+import { jsonErrorHandler } from "../netboot/http/error-handler.ts";
 import { AppError, type ErrorCode, messageOf } from "../base/lib/errors.ts";
 import type { Log } from "../base/lib/log.ts";
 import { trackConnections } from "../base/net/open-connections.ts";
-import type { ProblemResponse } from "../state/model/responses/problems.ts";
+import type { ErrorResponse } from "../state/model/responses/errors.ts";
 import { memberIdOf, type MemberTls } from "./certificates.ts";
 import { memberPorts, type Membership, type RosterMember } from "./membership.ts";
 
@@ -58,7 +58,7 @@ export class Channel {
       .use(({ method, path }) => {
         throw new AppError("not-found", `${membership().self.name} does not serve ${method} ${path}`);
       })
-      .use(problemHandler(log));
+      .use(jsonErrorHandler(log));
     // An image may take longer than any limit on a whole request.
     const limits = { requestTimeout: 0, headersTimeout: 10_000, handshakeTimeout: 10_000, keepAlive: true };
     this.#server = createServer(
@@ -162,9 +162,9 @@ export function send(
 export async function readResult<Result>(response: IncomingMessage): Promise<Result> {
   const body = await json(response);
   if (response.statusCode === 200) return body as Result;
-  const { code, message, hint, faults } = body as ProblemResponse;
+  const { code, message, hint, faults: errors } = body as ErrorResponse;
   throw new AppError(code as ErrorCode, message, {
-    faults: faults.map(({ place, message: text }) => ({ path: place === "" ? [] : [place], message: text })),
+    errors: errors.map(({ place, message: text }) => ({ path: place === "" ? [] : [place], message: text })),
     ...(hint === undefined ? {} : { hint }),
   });
 }

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { connect, type TLSSocket } from "node:tls";
 import { claimNewState, stateArea } from "../state/store/head-areas.ts";
-import { obstaclesIn, refuseObstacles } from "../base/os/ownership.ts";
+import { foreignFilesIn, refuseForeignFiles } from "../base/os/ownership.ts";
 import type { Config } from "../state/config/config.ts";
 import { markInitialized, parseConfig } from "../state/config/load.ts";
 import { readMachineNetwork } from "../state/config/machine.ts";
@@ -90,7 +90,7 @@ export async function planJoin(options: JoinOptions): Promise<JoinPlan> {
       });
     mkdirSync(dirname(configFile), { recursive: true });
     claimNewState(stateDirectory, 0o755);
-    refuseObstacles(obstaclesIn(stateArea(memberFiles(stateDirectory).directory)));
+    refuseForeignFiles(foreignFilesIn(stateArea(memberFiles(stateDirectory).directory)));
     // With the same key, a join that is interrupted from here on can be repeated.
     replaceFile(pendingKeyFile, key, { mode: 0o600 });
     const { granted } = await ask(key, true);

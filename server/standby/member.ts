@@ -49,7 +49,7 @@ export type MemberOptions = Storage & {
   /** Returns true if this machine's etcd has failed or reports an alarm. */
   hasEtcdProblem: () => boolean;
   /** Returns why this head must not become active. An active head hands over if that lasts for the takeover time. */
-  obstacle: () => string | undefined;
+  leadRefusal: () => string | undefined;
   /** Returns why a takeover would be incomplete. */
   warning: () => string | undefined;
   comparison: Comparison;
@@ -123,7 +123,7 @@ export class HeadMember implements Member, Lifecycle {
       // This read also shows that the standby has a majority.
       gate: this.#quiet.gate(takeoverMs / 3),
       retryMs: takeoverMs,
-      mayLead: () => options.obstacle() === undefined && performance.now() > this.#restraint.untilMs,
+      mayLead: () => options.leadRefusal() === undefined && performance.now() > this.#restraint.untilMs,
       onLoaded: (follower) => void options.comparison.follow(follower),
       log: this.#log,
     });
@@ -182,7 +182,7 @@ export class HeadMember implements Member, Lifecycle {
   handover(reason: string): void {
     const leading = this.#leading;
     if (leading?.role !== "active") return;
-    const standby = this.status().heads.find((head) => obstacleOf(head) === undefined);
+    const standby = this.status().heads.find((head) => leadRefusalOf(head) === undefined);
     if (standby === undefined) return;
     this.#log.info({ to: standby.name, reason }, "handing over");
     leading.role = "stepping-down";
@@ -320,9 +320,9 @@ export class HeadMember implements Member, Lifecycle {
   }
 
   #checkInterface(): void {
-    const obstacle = this.#options.obstacle();
-    if (obstacle === undefined) this.#unhinderedAtMs = performance.now();
-    else if (performance.now() - this.#unhinderedAtMs > this.#options.takeoverMs) this.handover(obstacle);
+    const leadRefusal = this.#options.leadRefusal();
+    if (leadRefusal === undefined) this.#unhinderedAtMs = performance.now();
+    else if (performance.now() - this.#unhinderedAtMs > this.#options.takeoverMs) this.handover(leadRefusal);
     // The system's network configuration can add the address at any time.
     if (this.#leading === undefined) this.#address.release();
   }
@@ -351,9 +351,10 @@ export class HeadMember implements Member, Lifecycle {
     if (this.#leading !== undefined) return undefined;
     const { untilMs, failure } = this.#restraint;
     if (failure !== undefined && performance.now() < untilMs) return failure;
-    const obstacle = this.#options.obstacle();
+    const leadRefusal = this.#options.leadRefusal();
     return (
-      this.#standby.problem() ?? (obstacle === undefined ? undefined : new AppError("unavailable", obstacle))
+      this.#standby.problem() ??
+      (leadRefusal === undefined ? undefined : new AppError("unavailable", leadRefusal))
     );
   }
 
@@ -379,7 +380,7 @@ export class HeadMember implements Member, Lifecycle {
   }
 }
 
-export function obstacleOf({ isAlive, problem, role }: HeadReport): string | undefined {
+export function leadRefusalOf({ isAlive, problem, role }: HeadReport): string | undefined {
   if (!isAlive) return "it does not respond";
   return problem ?? (role === "standby" ? undefined : "it is loading the cluster's state");
 }

@@ -21,7 +21,7 @@ import { Assessment, type AssessmentDeps, checkMs } from "./assessment.ts";
 import { readDataKey } from "./certificates.ts";
 import { etcdVersion } from "./etcd-program.ts";
 import { createInvitations, vacancies } from "./invitation.ts";
-import { obstacleOf } from "./member.ts";
+import { leadRefusalOf } from "./member.ts";
 import { type Membership, otherHead } from "./membership.ts";
 import { Seats } from "./seats.ts";
 import { continueAlone, dissolve } from "./transitions.ts";
@@ -96,7 +96,7 @@ export class Pair {
           ({ name, role, state }) => `${name} ${state === "running" ? role : state}`,
         );
         const blocking = problems.filter(({ blocks }) => blocks);
-        const missing = this.#deps.findings.missingSource();
+        const missing = this.#deps.pairChecks.missingSource();
         const found = blocking.slice(0, 1).map(({ message, hint }): HeadProblem => ({
           kind: "failover",
           subject: "no failover",
@@ -131,7 +131,7 @@ export class Pair {
 
   /** Checks a handover, and returns the function that starts it. */
   async planHandover(): Promise<Omit<HandoverResponse, "dryRun"> & { start: () => void }> {
-    const { member, findings } = this.#deps;
+    const { member, pairChecks } = this.#deps;
     const doubts = member.role() === "active" ? await this.assessment.checkBothHeads(checkMs.handover) : [];
     const membership = this.membership();
     if (member.role() !== "active")
@@ -143,11 +143,11 @@ export class Pair {
       throw new AppError("conflict", "there is no standby", { hint: "provision head invite" });
     // The two heads are a majority, so the witness may be down.
     const report = member.status().heads.find(({ name }) => name === to);
-    const obstacle = report === undefined ? "it does not respond" : obstacleOf(report);
-    if (obstacle !== undefined) throw refusal({ message: obstacle }, `${to} is not ready: `);
-    const own = findings.ownObstacle();
+    const reason = report === undefined ? "it does not respond" : leadRefusalOf(report);
+    if (reason !== undefined) throw refusal({ message: reason }, `${to} is not ready: `);
+    const own = pairChecks.ownRefusal();
     if (own !== undefined) throw refusal(own);
-    const other = doubts.find(({ blocks }) => blocks) ?? findings.standbyObstacle();
+    const other = doubts.find(({ blocks }) => blocks) ?? pairChecks.standbyRefusal();
     if (other !== undefined) throw refusal(other, `${to} is not ready: `);
     return {
       from: membership.self.name,

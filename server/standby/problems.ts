@@ -3,7 +3,7 @@ import type { PairProblem } from "../state/model/responses/heads.ts";
 
 /** Returns an error, with its first validation error and its hint, as a problem that prevents a failover. */
 export function blockingProblem(error: unknown, prefix = ""): PairProblem {
-  const { faults: [fault] = [], hint } = error instanceof AppError ? error : {};
-  const detail = fault === undefined ? "" : ` (${formatError(fault)})`;
+  const { errors: [first] = [], hint } = error instanceof AppError ? error : {};
+  const detail = first === undefined ? "" : ` (${formatError(first)})`;
   return { message: prefix + messageOf(error) + detail, ...(hint !== undefined && { hint }), blocks: true };
 }

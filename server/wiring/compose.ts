@@ -97,7 +97,7 @@ export function compose(config: Config, database: Database, options: ComposeOpti
     tracker,
     refusals,
     runningNodes: () => runningNodes.current(),
-    otherObstacle: (node) => (identities.needsTpm(node) ? "the node needs its TPM to boot" : undefined),
+    otherRefusal: (node) => (identities.needsTpm(node) ? "the node needs its TPM to boot" : undefined),
     log,
   });
   const identities = createIdentities({ directory, nodeTables, credentials, jobRules, refusals });

@@ -49,7 +49,7 @@ export function createInventory(deps: Deps): Inventory {
     records: deps.records,
     directory,
     history: deps.history,
-    renderFaults: (nodes, proposed) => nodeFiles.faults(nodes, proposed),
+    renderErrors: (nodes, proposed) => nodeFiles.errors(nodes, proposed),
     dependentNodes: (stored, proposed) => nodeFiles.dependentNodes(stored, proposed),
     fitErrors: (nodes, proposed) =>
       newFitErrors({ directory, catalog, defaultImage, tracker }, nodes, proposed),

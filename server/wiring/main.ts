@@ -7,6 +7,7 @@ import { asProxy, type Config } from "../state/config/config.ts";
 import { parseConfig, readConfigText } from "../state/config/load.ts";
 import type { Restart } from "../state/model/member.ts";
 import { createHead } from "./head.ts";
+import { loggedError } from "./logged-error.ts";
 import type { HeadFactory } from "./member.ts";
 import { createRole } from "./role.ts";
 
@@ -80,7 +81,11 @@ export async function serve(
 
 function createLog(workMonitor: WorkMonitor): Log {
   const logger = pino(
-    { level: process.env["PROVISION_LOG"] ?? "info", hooks: { streamWrite: escapeControlsInLines } },
+    {
+      level: process.env["PROVISION_LOG"] ?? "info",
+      hooks: { streamWrite: escapeControlsInLines },
+      serializers: { err: loggedError },
+    },
     pino.destination({ fd: 1, sync: true }),
   );
   return Object.assign(logger, { reportsTo: workMonitor });

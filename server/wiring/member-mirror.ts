@@ -4,7 +4,7 @@ import { asMember, type Config } from "../state/config/config.ts";
 import { storeHeadName } from "../state/config/head-name.ts";
 import { stopHaproxy } from "../workload/balancer/haproxy-process.ts";
 import { addressConflict } from "../standby/address.ts";
-import type { Findings } from "../standby/assessment.ts";
+import type { PairChecks } from "../standby/assessment.ts";
 import type { Comparison } from "../standby/comparison.ts";
 import { Configurations, type ConfigurationsDeps } from "../standby/configurations.ts";
 import { Mirror, type MirrorDeps } from "../standby/mirror/mirror.ts";
@@ -32,7 +32,7 @@ export type MemberMirrorDeps = Omit<MirrorDeps, "services" | "copiesImages" | "i
 export type MemberMirror = Pick<Mirror, "warning" | "beforeRelease" | "download"> & {
   component: Component;
   configurations: Configurations;
-  findings: Findings;
+  pairChecks: PairChecks;
   /** Returns the configuration to serve. */
   beforeTakeover: (signal: AbortSignal) => Promise<Config>;
   /** Receives the core when this head starts to serve, and undefined when it stops. */
@@ -107,7 +107,7 @@ export function createMemberMirror(deps: MemberMirrorDeps): MemberMirror {
       return await configurations.choose(isSource(), signal);
     },
     beforeRelease: () => mirror.beforeRelease(),
-    findings: {
+    pairChecks: {
       refresh: () => mirror.refresh(),
       reread: () => mirror.reread(),
       problems: () => [
@@ -118,8 +118,8 @@ export function createMemberMirror(deps: MemberMirrorDeps): MemberMirror {
         ...(core === undefined || isLab ? [] : storageProblems(core)),
       ],
       missingSource: () => mirror.missingSource(),
-      standbyObstacle: () => mirror.standbyObstacle(),
-      ownObstacle: () => editProblem() ?? nodesAtRisk()[0],
+      standbyRefusal: () => mirror.standbyRefusal(),
+      ownRefusal: () => editProblem() ?? nodesAtRisk()[0],
     },
     follow: (serving) => {
       core = serving;

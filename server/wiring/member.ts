@@ -59,7 +59,7 @@ export function createMember(deps: MemberDeps): Lifecycle {
     membership,
     log,
     hasEtcdProblem: () => machine.hasEtcdProblem(),
-    obstacle: () => obstacleOf(membership(), config.interface),
+    leadRefusal: () => leadRefusalOf(membership(), config.interface),
     warning: () => mirror.warning(),
     comparison,
     createStandby: () => lifecycleOf(standbyComponents(), log),
@@ -90,7 +90,7 @@ export function createMember(deps: MemberDeps): Lifecycle {
     machine,
     member,
     restart,
-    findings: mirror.findings,
+    pairChecks: mirror.pairChecks,
     searchPath,
     log,
   });
@@ -101,7 +101,7 @@ export function createMember(deps: MemberDeps): Lifecycle {
 }
 
 /** Returns why a head must not be the active one. */
-function obstacleOf(membership: Membership, device: string): string | undefined {
+function leadRefusalOf(membership: Membership, device: string): string | undefined {
   if (!hasVote(membership)) return "the head has no vote until a witness has joined";
   // A head that is cut off from the nodes keeps its majority if it reaches the witness through another interface.
   // Node.js does not list an interface without a carrier.

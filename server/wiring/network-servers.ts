@@ -209,7 +209,7 @@ function logsComponent(core: Core, log: Log): Component {
     authenticate: (nodeId, token, client, overTls) => {
       const node = directory.byId(nodeId);
       if (node === undefined || !equal(token, credentials.logToken(node, overTls))) return undefined;
-      if (!overTls && exchanges.plainObstacle(node) !== undefined) return undefined;
+      if (!overTls && exchanges.plainTextRefusal(node) !== undefined) return undefined;
       return access.isNode(node, { address: client }) ? node : undefined;
     },
     exists: ({ id, machineId }) => directory.byId(id)?.machineId === machineId,

@@ -4,7 +4,7 @@ import { headName } from "../state/config/head-name.ts";
 import { endHeadAgent, HeadAgent } from "../workload/local-agent/head-agent.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
 import type { Log } from "../base/lib/log.ts";
-import type { HeadFault } from "../state/model/explanation.ts";
+import type { BootProblem } from "../state/model/explanation.ts";
 import { exportedPaths } from "../state/model/mounts.ts";
 import { mayBeRunning } from "../state/model/root-readers.ts";
 import { pausesSlurm } from "../state/model/rotation.ts";
@@ -47,7 +47,7 @@ export function nfsComponent(config: Config, nfs: NfsServer): Component {
   };
 }
 
-export function nfsFaults(nfs: NfsServer): HeadFault[] {
+export function nfsProblems(nfs: NfsServer): BootProblem[] {
   const { state, message } = nfs.status();
   if (state === "running") return [];
   return [

@@ -7,7 +7,7 @@ import { recoveryAuthor } from "../state/model/recovery.ts";
 import { PowerCycles, type PowerCyclesDeps } from "../nodes/recovery/power-cycles.ts";
 import { recoveryStatus } from "../nodes/recovery/findings.ts";
 import { aliveInGossip, respondingAddresses } from "../nodes/recovery/signs-of-life.ts";
-import { powerObstacle } from "../workload/slurm/holds.ts";
+import { powerRefusal } from "../workload/slurm/holds.ts";
 import { nodeStates } from "../workload/slurm/queries.ts";
 import type { Component } from "../state/host/components.ts";
 import type { Core } from "./core.ts";
@@ -72,7 +72,7 @@ export function powerCyclesDeps(core: Core, log: Log): PowerCyclesDeps {
     hasBmc: (node) => (power.driverOf(node) ?? "wol") !== "wol",
     headProblem: () => headProblem(core),
     responding: (nodes) => responding(core, nodes),
-    slurmObstacle: (node) => slurmObstacle(core, node),
+    slurmRefusal: (node) => slurmRefusal(core, node),
     readPower: async ({ name }, signal) => (await power.status(name, { signal })).nodes[0],
     resetAgoMs: (node) => power.resetAgoMs(node),
     heardAgoMs: (node) => {
@@ -95,7 +95,7 @@ function headProblem({ fence, running }: Core): string | undefined {
   if (fence?.holds() === false) return "the head has no majority";
   // A notice, such as a missing carrier, needs no rule here: no other node is up then either.
   return running()
-    ?.faults()
+    ?.bootProblems()
     .find(({ severity }) => severity !== "notice")?.message;
 }
 
@@ -113,11 +113,11 @@ async function responding(core: Core, nodes: readonly ClusterNode[]): Promise<Se
 }
 
 /** @throws if Slurm cannot be queried, because the node may then be drained there */
-async function slurmObstacle({ slurm, running }: Core, node: ClusterNode): Promise<string | undefined> {
+async function slurmRefusal({ slurm, running }: Core, node: ClusterNode): Promise<string | undefined> {
   const supervisor = running()?.slurm;
   if (supervisor === undefined || supervisor.lacksImage || !slurm.isMember(node)) return undefined;
   const states = await nodeStates(supervisor.run).catch((cause: unknown) => {
     throw new Error("the node's state in Slurm cannot be read", { cause });
   });
-  return powerObstacle(states.get(node.name));
+  return powerRefusal(states.get(node.name));
 }

@@ -2,7 +2,7 @@
 import { accessSync, closeSync, constants, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stateArea } from "../state/store/head-areas.ts";
-import { obstaclesIn, refuseObstacles } from "../base/os/ownership.ts";
+import { foreignFilesIn, refuseForeignFiles } from "../base/os/ownership.ts";
 import type { Config } from "../state/config/config.ts";
 import { readMachineNetwork } from "../state/config/machine.ts";
 import { isOnSharedStorage } from "../standby/mirror/machine-checks.ts";
@@ -64,7 +64,7 @@ export async function rehearse(config: Config, stage: Stage): Promise<PairProble
     ["dhcp", () => checkPools(config, membership)],
     ["state", () => checkSpace(stateDirectory, startBytes, "a takeover")],
     ...[...directories].map((directory): Step => ["state", () => checkWritable(directory)]),
-    ["state", () => refuseObstacles(obstaclesToStart(config))],
+    ["state", () => refuseForeignFiles(foreignFilesForStart(config))],
     ["nfs", () => checkNfsTakeover(config, searchPath, isOnSharedStorage)],
     ...[...listenersOf(config), ...services].map((each): Step => [
       each.server,
@@ -172,9 +172,9 @@ function checkQueue(directory: string | undefined): void {
 }
 
 /** `checkWritable` reports a path that is not a directory. */
-function obstaclesToStart({ stateDirectory, nfs }: Config): string[] {
+function foreignFilesForStart({ stateDirectory, nfs }: Config): string[] {
   const paths = ["loaders", "native", ...(nfs.backend === "none" ? [] : ["nfs"])].map((name) =>
     join(stateDirectory, name),
   );
-  return paths.flatMap((path) => obstaclesIn(stateArea(path))).filter((path) => !paths.includes(path));
+  return paths.flatMap((path) => foreignFilesIn(stateArea(path))).filter((path) => !paths.includes(path));
 }

@@ -3,11 +3,11 @@ import { type ClockStepListener, systemClock } from "../base/lib/clock.ts";
 import type { Log } from "../base/lib/log.ts";
 import type { Config } from "../state/config/config.ts";
 import type { Components } from "../state/host/components.ts";
-import { interfaceFaults } from "../state/host/interface-binding.ts";
+import { interfaceProblems } from "../state/host/interface-binding.ts";
 import type { InterfaceMonitor } from "../state/host/interface-monitor.ts";
 import { probeNetwork } from "../state/host/network-evidence.ts";
-import type { HeadFault } from "../state/model/explanation.ts";
-import { nfsFaults } from "./programs.ts";
+import type { BootProblem } from "../state/model/explanation.ts";
+import { nfsProblems } from "./programs.ts";
 import type { Servers } from "./servers.ts";
 
 type Deps = { config: Config; servers: Servers; components: Components; link: InterfaceMonitor; log: Log };
@@ -27,7 +27,11 @@ export function createRunningHead({
     leaseHolder: (ip) => dhcp?.leaseHolder(ip),
     listener: apiListener.status,
     hasStarted: () => components.hasStarted,
-    faults: () => [...interfaceFaults(link), ...nfsFaults(nfs), ...socketFaults(components, link)],
+    bootProblems: () => [
+      ...interfaceProblems(link),
+      ...nfsProblems(nfs),
+      ...socketProblems(components, link),
+    ],
     network: {
       mtu: () => link.mtu,
       probe: (question) => probeNetwork(config, Object.keys(link.network.flags), question),
@@ -47,7 +51,7 @@ export function createRunningHead({
 }
 
 /** Returns the boot servers that have failed although the interface is in order. */
-function socketFaults(components: Components, link: InterfaceMonitor): HeadFault[] {
+function socketProblems(components: Components, link: InterfaceMonitor): BootProblem[] {
   const interfaceHasFailed = link.problem !== undefined && link.problem.kind !== "warning";
   if (interfaceHasFailed) return [];
   return components

@@ -51,30 +51,30 @@ Exit status: 0 done, 1 failed, 2 usage error.
 /** Every fault of a command line at once. */
 export function parseArguments(
   words: readonly string[],
-): { kind: "run"; run: BenchArguments } | { kind: "help" } | { kind: "faults"; faults: readonly string[] } {
+): { kind: "run"; run: BenchArguments } | { kind: "help" } | { kind: "errors"; errors: readonly string[] } {
   if (words.includes("--help") || words.includes("-h")) return { kind: "help" };
   let only: readonly Suite[] = suites;
   const chosen: Choices = {};
   let [quick, json] = [false, false];
-  const faults: string[] = [];
+  const errors: string[] = [];
   const queue = [...words];
   for (let word = queue.shift(); word !== undefined; word = queue.shift()) {
     if (word === "--quick") quick = true;
     else if (word === "--json") json = true;
-    else if (/^--only(=|$)/.test(word)) only = listOf("suite", suites, "--only", word, queue, faults);
+    else if (/^--only(=|$)/.test(word)) only = listOf("suite", suites, "--only", word, queue, errors);
     else if (/^--trees(=|$)/.test(word))
-      chosen.trees = listOf("tree", treeNames, "--trees", word, queue, faults);
+      chosen.trees = listOf("tree", treeNames, "--trees", word, queue, errors);
     else if (/^--roots(=|$)/.test(word))
-      chosen.roots = listOf("root", rootNames, "--roots", word, queue, faults);
+      chosen.roots = listOf("root", rootNames, "--roots", word, queue, errors);
     else if (/^--images(=|$)/.test(word))
-      chosen.images = listOf("image", imageNames, "--images", word, queue, faults);
-    else if (/^--machines(=|$)/.test(word)) chosen.machines = countOf("--machines", word, queue, faults);
-    else if (/^--sizes(=|$)/.test(word)) chosen.sizes = countsOf("--sizes", word, queue, faults);
-    else if (/^--rounds(=|$)/.test(word)) chosen.rounds = countOf("--rounds", word, queue, faults);
-    else faults.push(`unknown option ${word}`);
+      chosen.images = listOf("image", imageNames, "--images", word, queue, errors);
+    else if (/^--machines(=|$)/.test(word)) chosen.machines = countOf("--machines", word, queue, errors);
+    else if (/^--sizes(=|$)/.test(word)) chosen.sizes = countsOf("--sizes", word, queue, errors);
+    else if (/^--rounds(=|$)/.test(word)) chosen.rounds = countOf("--rounds", word, queue, errors);
+    else errors.push(`unknown option ${word}`);
   }
-  return faults.length > 0
-    ? { kind: "faults", faults }
+  return errors.length > 0
+    ? { kind: "errors", errors }
     : { kind: "run", run: { only, quick, json, ...chosen } };
 }
 
@@ -83,15 +83,15 @@ function valueOf(option: string, word: string, queue: string[]): string {
   return word === option ? (queue.shift() ?? "") : word.slice(option.length + 1);
 }
 
-function countOf(option: string, word: string, queue: string[], faults: string[]): number {
+function countOf(option: string, word: string, queue: string[], errors: string[]): number {
   const value = valueOf(option, word, queue);
-  if (!isCount(value)) faults.push(`${option} expects a number from 1 to 9999`);
+  if (!isCount(value)) errors.push(`${option} expects a number from 1 to 9999`);
   return Number(value);
 }
 
-function countsOf(option: string, word: string, queue: string[], faults: string[]): number[] {
+function countsOf(option: string, word: string, queue: string[], errors: string[]): number[] {
   const values = valueOf(option, word, queue).split(",");
-  if (!values.every(isCount)) faults.push(`${option} expects numbers from 1 to 9999, separated by commas`);
+  if (!values.every(isCount)) errors.push(`${option} expects numbers from 1 to 9999, separated by commas`);
   return values.map(Number);
 }
 
@@ -106,12 +106,12 @@ function listOf<Name extends string>(
   option: string,
   word: string,
   queue: string[],
-  faults: string[],
+  errors: string[],
 ): Name[] {
   const names = valueOf(option, word, queue)
     .split(",")
     .filter((name) => name !== "");
-  if (names.length === 0) faults.push(`${option} expects one or more of ${known.join(",")}`);
-  for (const name of names) if (!known.some((each) => each === name)) faults.push(`unknown ${kind} ${name}`);
+  if (names.length === 0) errors.push(`${option} expects one or more of ${known.join(",")}`);
+  for (const name of names) if (!known.some((each) => each === name)) errors.push(`unknown ${kind} ${name}`);
   return known.filter((each) => names.includes(each));
 }

@@ -96,9 +96,9 @@ async function main(): Promise<number> {
     process.stdout.write(usage);
     return 0;
   }
-  if (parsed.kind === "faults") {
+  if (parsed.kind === "errors") {
     process.stderr.write(
-      `${parsed.faults.map((fault) => `bench: ${fault}\n`).join("")}try: npm run bench -- --help\n`,
+      `${parsed.errors.map((error) => `bench: ${error}\n`).join("")}try: npm run bench -- --help\n`,
     );
     return 2;
   }

@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSyn
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import { describeError } from "../../server/cli/output/problem.ts";
+import { describeError } from "../../server/cli/output/errors.ts";
 import { findHaproxy } from "../../server/workload/balancer/haproxy-process.ts";
 import { RuntimeApi } from "../../server/workload/balancer/runtime-api.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";

@@ -94,14 +94,14 @@ test("a change of the configuration takes effect, is refused, or falls back", as
 
   await t.test("a start that has failed is reported until a handover succeeds", async () => {
     // The rehearsal checks the directory, but not the files that the start writes into it.
-    const obstacle = head1.file("state/loaders/grub-first.cfg");
-    rmSync(obstacle);
-    mkdirSync(obstacle);
+    const inTheWay = head1.file("state/loaders/grub-first.cfg");
+    rmSync(inTheWay);
+    mkdirSync(inTheWay);
     assert.match(await head2.refuse("head", "handover"), /head1 could not take over/);
     await head2.waitFor("the report", ({ problems }) =>
       problems.some(({ message, blocks }) => blocks && /head1: its last takeover has failed/.test(message)),
     );
-    rmSync(obstacle, { recursive: true });
+    rmSync(inTheWay, { recursive: true });
     await until("the next handover", async () => {
       return (await head2.exec(provisionCommand, "head", "handover")).exitCode === 0;
     });

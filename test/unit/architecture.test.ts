@@ -217,7 +217,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
     "confined-file.ts",
     "doctor.ts",
     "grub-image.ts",
-    "head-faults.ts",
+    "boot-problems.ts",
     "secure-boot.ts",
   ],
   "server/testbed/simulate": [

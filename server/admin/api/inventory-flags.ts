@@ -87,7 +87,7 @@ async function throwAllErrors(
 ): Promise<never> {
   const unparsedFields = new Set(syntaxErrors.map(({ path }) => path.join()));
   const otherErrors = (await invalidValues(dryRun)).filter(({ path }) => !unparsedFields.has(path.join()));
-  throw new AppError("invalid", rejected, { faults: [...syntaxErrors, ...otherErrors] });
+  throw new AppError("invalid", rejected, { errors: [...syntaxErrors, ...otherErrors] });
 }
 
 /** Returns the invalid values that the dry run of an incomplete request finds. */
@@ -97,7 +97,7 @@ async function invalidValues(dryRun: Promise<unknown>): Promise<readonly Validat
     return [];
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
-    if (error.reason?.code === "invalid-values") return error.faults;
+    if (error.reason?.code === "invalid-values") return error.errors;
     // A template may fail only because a field that could not be parsed is missing.
     if (error.reason?.code === "template-errors") return [];
     throw error;
@@ -113,7 +113,7 @@ async function mapErrors<T>(
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
     throw new AppError(error.code, error.message, {
-      faults: convert(error.faults),
+      errors: convert(error.errors),
       reason: error.reason,
       hint: flagHint(error),
       cause: error,

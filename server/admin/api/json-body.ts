@@ -16,8 +16,8 @@ export async function readJsonBody(request: Request, response: Response): Promis
 }
 
 function keyError(body: unknown): AppError | undefined {
-  const faults = limitErrors(protoKeyErrors(body));
-  return faults.length === 0 ? undefined : new AppError("invalid", "the request is malformed", { faults });
+  const errors = limitErrors(protoKeyErrors(body));
+  return errors.length === 0 ? undefined : new AppError("invalid", "the request is malformed", { errors });
 }
 
 const [quote, backslash, comma, colon] = Buffer.from(String.raw`"\,:`);

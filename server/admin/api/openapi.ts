@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { provisionVersion } from "../../paths.ts";
 import { problemContentType } from "./problem-details.ts";
-import { problemSchema } from "../../state/model/responses/problems.ts";
+import { problemDetailsSchema } from "../../state/model/responses/errors.ts";
 import { apiPrefix, type ParsedRouteKey, parseRouteKey } from "./route-key.ts";
 import type { Route } from "./route.ts";
 
@@ -27,7 +27,7 @@ export function openApiDocument(routes: Readonly<Record<string, Route>>): Record
   }
   const problem = {
     description: "An error, as problem details (RFC 9457).",
-    content: { [problemContentType]: { schema: convert(problemSchema, "output", components) } },
+    content: { [problemContentType]: { schema: convert(problemDetailsSchema, "output", components) } },
   };
   return {
     openapi: "3.1.0",

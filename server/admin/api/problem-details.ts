@@ -1,13 +1,13 @@
 import { STATUS_CODES } from "node:http";
 import type { Response } from "express";
 import { type AppError, httpStatusOf, limitErrors } from "../../base/lib/errors.ts";
-import type { ProblemDetails } from "../../state/model/responses/problems.ts";
+import type { ProblemDetails } from "../../state/model/responses/errors.ts";
 
 export const problemContentType = "application/problem+json";
 
 /** Sends an error of the versioned API as problem details (RFC 9457). */
 export function sendProblemDetails(response: Response, error: AppError): void {
-  const { code, message, hint, faults } = error;
+  const { code, message, hint, errors } = error;
   const status = httpStatusOf[code];
   const problem: ProblemDetails = {
     type: "about:blank",
@@ -17,7 +17,7 @@ export function sendProblemDetails(response: Response, error: AppError): void {
     code,
     ...(hint === undefined ? {} : { hint }),
     ...(error.reason === undefined ? {} : { reason: error.reason }),
-    errors: limitErrors(faults),
+    errors: limitErrors(errors),
   };
   response.type(problemContentType).json(problem);
 }

@@ -18,7 +18,7 @@ export function requestFields(
   const { query, params } = request;
   const body = bodyOf(request);
   const [given, misplaced] = fieldsIn === "query" ? [query, body] : [body, query];
-  const faults: ValidationError[] = [
+  const errors: ValidationError[] = [
     ...Object.keys(misplaced).map((name) => ({
       path: [name],
       message: `${method} requests take their fields in the ${fieldsIn}`,
@@ -32,9 +32,9 @@ export function requestFields(
       ? converted({ ...given, ...params }, schema)
       : { ...given, ...converted(params, schema) };
   const result = schema.safeParse(fields, plainMessages);
-  if (result.success && faults.length === 0) return result.data;
-  const all = [...faults, ...(result.error?.issues ?? []).flatMap((issue) => issueErrors(issue, fields))];
-  throw new AppError("invalid", "the request is malformed", { faults: limitErrors(all) });
+  if (result.success && errors.length === 0) return result.data;
+  const all = [...errors, ...(result.error?.issues ?? []).flatMap((issue) => issueErrors(issue, fields))];
+  throw new AppError("invalid", "the request is malformed", { errors: limitErrors(all) });
 }
 
 function bodyOf(request: Request): object {

@@ -1,6 +1,6 @@
 import express, { type Express, type Request, type RequestHandler, type Response, Router } from "express";
 import { withoutIdleLimit } from "../../netboot/http/idle-limit.ts";
-import { errorHandler, problemHandler } from "../../netboot/http/problem.ts";
+import { errorHandler, jsonErrorHandler } from "../../netboot/http/error-handler.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { pacer } from "../../base/lib/steps.ts";
@@ -55,7 +55,7 @@ export function createApi(
     });
   });
   app.use([apiPrefix, "/metrics"], errorHandler(log, sendProblemDetails));
-  app.use(problemHandler(log));
+  app.use(jsonErrorHandler(log));
   return app;
 }
 

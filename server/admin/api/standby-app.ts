@@ -1,6 +1,6 @@
 import express, { type Express, type Request, type Response } from "express";
 import { withoutIdleLimit } from "../../netboot/http/idle-limit.ts";
-import { errorHandler } from "../../netboot/http/problem.ts";
+import { errorHandler } from "../../netboot/http/error-handler.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { type BuiltVersion, builtVersionSchema, offerPath } from "../../state/model/built-version.ts";

@@ -95,10 +95,10 @@ export async function readKnownSecrets(
 ): Promise<KnownSecrets> {
   const texts = new Texts();
   const source = orUndefined(() => readFileSync(configFile, "utf8")) ?? "";
-  const { value, faults } = parseConfigYaml(source, configFile);
+  const { value, errors } = parseConfigYaml(source, configFile);
   texts.addData(value, [], true);
   // An error may quote a line that was not parsed.
-  if (faults.length > 0) texts.addContent(source);
+  if (errors.length > 0) texts.addContent(source);
   if (config === undefined) return { redactor: texts.redactor(), gap: "the configuration is unusable" };
   let gap: string | undefined;
   try {

@@ -2,7 +2,7 @@ import type { RequestListener } from "node:http";
 import express, { type Request, type RequestHandler, Router } from "express";
 import { ipKeyGenerator } from "express-rate-limit";
 import { RateLimiters } from "../api/rate-limiters.ts";
-import { errorHandler } from "../../netboot/http/problem.ts";
+import { errorHandler } from "../../netboot/http/error-handler.ts";
 import { withoutIdleLimit } from "../../netboot/http/idle-limit.ts";
 import { AppError, httpStatusOf } from "../../base/lib/errors.ts";
 import { clipped, limits } from "../../base/lib/limits.ts";

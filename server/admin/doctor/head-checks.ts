@@ -1,12 +1,12 @@
 import type { Config } from "../../state/config/config.ts";
-import { loaderFilesOf, loaderPackages, rebuildCommand } from "../../netboot/boot/head-faults.ts";
+import { loaderFilesOf, loaderPackages, rebuildCommand } from "../../netboot/boot/boot-problems.ts";
 import { currentImages, loaderDirectories } from "../../netboot/boot/loader-directories.ts";
 import type { ServersFound } from "../../netboot/nfs/choice.ts";
 import { loaderImage, nodeImagePackage, placesOfLoader, shim } from "../../state/model/arch.ts";
 import { addressCommand, type MachineNetwork, machineErrors } from "../../state/config/machine.ts";
 import { type AppError, type ErrorDetail, formatError, messageOf } from "../../base/lib/errors.ts";
 import type { ComponentStatus, StatusResponse, StoredProblem } from "../../state/model/responses/head.ts";
-import type { HeadFault } from "../../state/model/explanation.ts";
+import type { BootProblem } from "../../state/model/explanation.ts";
 import { type ImageVersion, referenceOf } from "../../state/model/image.ts";
 import { rivalAmong } from "../../base/net/port-rivals.ts";
 import type { UdpListener } from "../../base/net/udp-listeners.ts";
@@ -25,7 +25,7 @@ export type HeadFacts = {
   network: MachineNetwork;
   /** Which NFS server would be used, or why none. `hasPort`: it is the machine's own, and has its port without the head. */
   nfs: { backend: string; hasPort?: boolean; kernel?: ServersFound["kernel"] } | { problem: AppError };
-  secureBootFault?: (image: ImageVersion, loaderPlaces: readonly string[]) => HeadFault | undefined;
+  secureBootProblem?: (image: ImageVersion, loaderPlaces: readonly string[]) => BootProblem | undefined;
   fileExists: (path: string) => boolean;
   /** Free bytes where a directory is or would be; undefined: unknown. */
   freeBytes: (directory: string) => number | undefined;
@@ -84,9 +84,9 @@ function configurationCheck({ file, warnings = [] }: Config): Check {
 
 function interfaceCheck(config: Config, { network }: HeadFacts): Check {
   const { interface: device, address } = config;
-  const faults = machineErrors(config, network);
-  const [fault] = faults;
-  if (fault !== undefined) return fail("interface", fault.message, addressCommand(config, faults));
+  const errors = machineErrors(config, network);
+  const [error] = errors;
+  if (error !== undefined) return fail("interface", error.message, addressCommand(config, errors));
   const flags = network.flags[device] ?? [];
   if (!flags.includes("UP")) return fail("interface", `${device} is down`, `ip link set ${device} up`);
   if (!flags.includes("NO-CARRIER")) return ok("interface", `${device} is up and has ${address}`);
@@ -112,7 +112,7 @@ const otherLoaders = {
   shim: { name: "loader shim", firmware: "UEFI x64", type: "uefi-x64" },
 } as const;
 
-function loaderChecks(config: Config, { fileExists, store, secureBootFault }: HeadFacts): readonly Check[] {
+function loaderChecks(config: Config, { fileExists, store, secureBootProblem }: HeadFacts): readonly Check[] {
   const kinds = "status" in store ? store.status.loaders : [config.loader];
   const images = "images" in store ? store.images : [];
   const directoriesOf = (file: string): string[] => loaderDirectories(config, currentImages(images), file);
@@ -136,7 +136,7 @@ function loaderChecks(config: Config, { fileExists, store, secureBootFault }: He
   });
   const untrusted = images
     .filter(({ current }) => current && kinds.includes("shim"))
-    .flatMap((image) => secureBootFault?.(image, directoriesOf(shim.x64)) ?? [])
+    .flatMap((image) => secureBootProblem?.(image, directoriesOf(shim.x64)) ?? [])
     .map(({ message, hint }) => warn("secure boot", message, hint));
   return [...others, ...untrusted, ...ipxeChecks(directoriesOf, fileExists)];
 }
@@ -257,7 +257,7 @@ function storeChecks(config: Config, { store, fileExists }: HeadFacts): readonly
     const hint = (store.problem as Partial<AppError>).hint ?? "provision init";
     return [fail("database", messageOf(store.problem), hint)];
   }
-  const { status, images, faults, problems = [] } = store;
+  const { status, images, faults: errors, problems = [] } = store;
   const database = hasProcess(status)
     ? ok("database", `in use by the head, process ${status.pid}`)
     : ok("database", `opened successfully in ${config.stateDirectory}`);
@@ -271,7 +271,7 @@ function storeChecks(config: Config, { store, fileExists }: HeadFacts): readonly
       : warn("head", "not running", "provision serve"),
     ...problemChecks(status),
     imageCheck(config.image, images, fileExists),
-    settingsCheck(config, faults),
+    settingsCheck(config, errors),
   ];
 }
 
@@ -282,11 +282,11 @@ function hasProcess({ running, starting }: StatusResponse): boolean {
 /** Maximum number of errors listed; a long list usually has a single cause. */
 const maxErrors = 20;
 
-function settingsCheck(config: Config, faults: readonly ErrorDetail[]): Check {
+function settingsCheck(config: Config, errors: readonly ErrorDetail[]): Check {
   const name = "settings";
-  if (faults.length === 0) return ok(name, "node and group settings are consistent with the configuration");
-  const lines = faults.slice(0, maxErrors).map(({ place, message }) => `${place}: ${message}`);
-  const more = faults.length > maxErrors ? [`and ${faults.length - maxErrors} more`] : [];
+  if (errors.length === 0) return ok(name, "node and group settings are consistent with the configuration");
+  const lines = errors.slice(0, maxErrors).map(({ place, message }) => `${place}: ${message}`);
+  const more = errors.length > maxErrors ? [`and ${errors.length - maxErrors} more`] : [];
   const detail = ["node and group settings conflict with the configuration:", ...lines, ...more].join("\n");
   return fail(name, detail, `correct these values with set-node or set-group, or edit ${config.file}`);
 }

@@ -70,9 +70,8 @@ export function exportChecks({ exports }: Config): Check[] {
   return exports.map((each) => {
     const name = `export ${each.path}`;
     if (each.source !== undefined) return ok(name, `nodes mount it from ${each.source}`);
-    const obstacle = exportProblem(each);
-    if (obstacle !== undefined)
-      return fail(name, obstacle.message, `${obstacle.hint}, then restart the head`);
+    const problem = exportProblem(each);
+    if (problem !== undefined) return fail(name, problem.message, `${problem.hint}, then restart the head`);
     const access = each.access === "rw" ? "read-write" : "read-only";
     return ok(name, each.mountPoint === undefined ? access : `${access}, mounted at ${each.mountPoint}`);
   });

@@ -27,9 +27,9 @@ export function serverChecks(
     if (!isOn) return ok(name, `off (networkServices.${name})`);
     // The check of the running head reports the reason.
     if (component !== undefined && component.state !== "running") return undefined;
-    const obstacle = component === undefined ? await startProblem(name, config, searchPath) : undefined;
-    if (obstacle !== undefined)
-      return fail(name, obstacle.message, `${obstacle.hint}; or set networkServices.${name} to false`);
+    const problem = component === undefined ? await startProblem(name, config, searchPath) : undefined;
+    if (problem !== undefined)
+      return fail(name, problem.message, `${problem.hint}; or set networkServices.${name} to false`);
     if (name === "ntp" && component === undefined) return chronydCheck(config, searchPath);
     if (name === "dns" && component?.notes !== undefined)
       return warn(

@@ -59,8 +59,8 @@ export async function reasonToStayOff(
   if (server === "nat" && router !== undefined) return "the nodes have a router";
   if (server === "nat" && (await hasDefaultRoute(config.interface)))
     return `${config.interface} has the head's default route, so its network already has a router`;
-  const obstacle = await startProblem(server, config, searchPath);
-  return obstacle === undefined ? undefined : `${obstacle.message} (try: ${obstacle.hint})`;
+  const problem = await startProblem(server, config, searchPath);
+  return problem === undefined ? undefined : `${problem.message} (try: ${problem.hint})`;
 }
 
 export async function hasDefaultRoute(device: string): Promise<boolean> {

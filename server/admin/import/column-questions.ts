@@ -15,7 +15,7 @@ export class UnclearColumns extends AppError {
       "invalid",
       `cannot determine which device ${questions.length === 1 ? "a column describes" : "some columns describe"}`,
       {
-        faults: questions.map(({ file, line, text }) => ({
+        errors: questions.map(({ file, line, text }) => ({
           source: `${file}:${line}`,
           path: [],
           message: text,

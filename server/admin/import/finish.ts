@@ -166,7 +166,7 @@ function keepBmc(machine: Machine, draft: Draft): void {
     const text = field === "address" ? (readIpv4(value).value ?? value) : value;
     const read = readSettings({ bmc: { [field]: field === "port" ? Number(text) : text } });
     const isRounded = field === "password" && /^\d[.,]\d+E\+\d+$/.test(text);
-    if ("faults" in read || isRounded || (field === "address" && bmcAddressError(text) !== undefined))
+    if ("errors" in read || isRounded || (field === "address" && bmcAddressError(text) !== undefined))
       draft.note(
         machine.place,
         `${machine.name} BMC ${field}${field === "password" ? "" : ` ${value}`}`,

@@ -25,7 +25,7 @@ export function infinibandSettings(link: Link): Settings["infiniband"] {
     ...(link.routes.length === 0 ? {} : { routes: link.routes }),
   };
   const read = readSettings({ infiniband: { [link.name]: entry } });
-  if ("faults" in read) return undefined;
+  if ("errors" in read) return undefined;
   const errors: string[] = [];
   for (const check of [checkInfiniband, checkAddresses])
     check(read.settings as EffectiveSettings, (_, message) => errors.push(message));

@@ -103,7 +103,7 @@ export function describeLinks(links: readonly Link[], boot: Link, macs: Readonly
     };
   }
   const read = readSettings(sections);
-  const errors = "faults" in read ? read.faults.map(({ message }) => message) : [];
+  const errors = "errors" in read ? read.errors.map(({ message }) => message) : [];
   if ("settings" in read) {
     checkLinks(read.settings as EffectiveSettings, (_, message) => errors.push(message));
     checkAddresses(read.settings as EffectiveSettings, (_, message) => errors.push(message));

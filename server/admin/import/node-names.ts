@@ -71,7 +71,7 @@ export function nameInOrder(machines: readonly Machine[], range: string, report:
       `${range} has ${names.length} names, but the number of machines without a name is ${nameless.length}${countsByFile(nameless)}`,
       {
         ...(nameless.length > names.length ? { reason: { code: "more-machines-than-names" } } : {}),
-        faults: faults.map(({ file, line, why }) => ({ source: `${file}:${line}`, path: [], message: why })),
+        errors: faults.map(({ file, line, why }) => ({ source: `${file}:${line}`, path: [], message: why })),
       },
     );
   }

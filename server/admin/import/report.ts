@@ -92,6 +92,6 @@ export class ImportReport {
 /** Creates the error for a file that its own program would refuse. */
 export function syntaxError({ file, line }: Place, message: string): AppError {
   return new AppError("invalid", `${file} cannot be read`, {
-    faults: [{ source: `${file}:${line}`, path: [], message }],
+    errors: [{ source: `${file}:${line}`, path: [], message }],
   });
 }

@@ -173,7 +173,7 @@ class SlurmReader {
     if (features.some((feature) => nameError("group", feature) !== undefined))
       parameters.push(`Feature=${features.join(",")}`);
     const read = readSettings({ slurm: { parameters } });
-    if ("faults" in read) draft.note(place, parameters.join(" "), lost("is not valid in slurm.parameters"));
+    if ("errors" in read) draft.note(place, parameters.join(" "), lost("is not valid in slurm.parameters"));
     const keptKeys: KeyRules = topology.map((key) => [new RegExp(`^${key}$`, "i")]);
     reportKeys(
       entry,

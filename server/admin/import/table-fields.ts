@@ -49,7 +49,7 @@ export function readSharedValues(owner: Owner, values: RowValues, place: Place, 
     owner.omittedKernelArguments = [...(owner.omittedKernelArguments ?? []), ...omitted];
   for (const { text, title } of values("option")) {
     const read = readOptionText(text);
-    if ("fault" in read) reject(title, "is not a DHCP option that can be set, such as ntp-servers=10.0.1.1");
+    if ("error" in read) reject(title, "is not a DHCP option that can be set, such as ntp-servers=10.0.1.1");
     else if (owner.options.has(read.option.code)) draft.note(place, itemOf(owner, title), conflicting);
     else owner.options.set(read.option.code, read.option);
   }
@@ -58,7 +58,7 @@ export function readSharedValues(owner: Owner, values: RowValues, place: Place, 
     if ("settings" in read) owner.settings = read.settings;
     else
       reject(
-        ["settings", ...(read.faults[0]?.path ?? [])].join("."),
+        ["settings", ...(read.errors[0]?.path ?? [])].join("."),
         "is not valid; the cell must hold settings as JSON",
       );
   }

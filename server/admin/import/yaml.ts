@@ -8,10 +8,10 @@ import type { Place } from "./report.ts";
 
 /** Parses another program's YAML file. Numbers keep the text with which they are written. @throws AppError("invalid") */
 export function parseYaml({ name: file, text }: Source): Value {
-  const { document, faults, lineOf } = parsePlacedYaml(text, file);
+  const { document, errors: faults, lineOf } = parsePlacedYaml(text, file);
   // The parser's messages may quote the text after a colon or in quotes, which may be a password.
   const hidden = faults.map((fault) => ({ ...fault, message: fault.message.replace(/(?:: |").*/s, "") }));
-  if (faults.length > 0) throw new AppError("invalid", `${file} cannot be read`, { faults: hidden });
+  if (faults.length > 0) throw new AppError("invalid", `${file} cannot be read`, { errors: hidden });
   const convert = (node: unknown, place: Place): Value => {
     if (isSeq(node)) return node.items.map((item) => convert(item, { file, line: lineOf(item) }));
     if (!isMap(node)) return scalarText(node);

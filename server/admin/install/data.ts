@@ -173,14 +173,14 @@ function configuredPaths(
   configFile: string,
 ): typeof defaults & { siteDirectories: string[] } {
   if (!root.exists(root.canonical(configFile))) return { ...defaults, siteDirectories: [] };
-  const { value, faults } = parseConfigYaml(readFileSync(root.follow(configFile), "utf8"), configFile);
+  const { value, errors } = parseConfigYaml(readFileSync(root.follow(configFile), "utf8"), configFile);
   const settings = new Map<string, unknown>(Object.entries(value ?? {}));
   const pathOf = (key: keyof typeof defaults): string => {
     const path = settings.get(key) ?? defaults[key];
-    if (faults.length === 0 && typeof path === "string" && /^\/[^\n]*$/.test(path))
+    if (errors.length === 0 && typeof path === "string" && /^\/[^\n]*$/.test(path))
       return normalize(`${path}/.`);
     throw new AppError("invalid", `cannot find the data: ${configFile} does not give a valid ${key}`, {
-      faults,
+      errors,
       hint: "correct the file, or delete it to use the default directories",
     });
   };

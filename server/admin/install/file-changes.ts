@@ -71,7 +71,7 @@ export async function undoFile(session: Session, entry: FileEntry): Promise<void
   const isRestored = isUnsavedOriginal(session, entry, current);
 
   if (current !== undefined && !isRestored) {
-    const reason = obstacle(entry, current, saved);
+    const reason = refusalOf(entry, current, saved);
     if (
       reason !== undefined &&
       !(await resolve(session, entry, saved === undefined ? "remove" : "restore", reason))
@@ -97,7 +97,7 @@ export async function undoFile(session: Session, entry: FileEntry): Promise<void
 
 const edited = "it was edited after Provision wrote it";
 
-function obstacle(entry: FileEntry, current: Current, saved: string | undefined): string | undefined {
+function refusalOf(entry: FileEntry, current: Current, saved: string | undefined): string | undefined {
   if (!isAsWritten(entry, current)) return edited;
   if (entry.original !== undefined && saved === undefined)
     return `its original, ${entry.original.path}, is missing`;

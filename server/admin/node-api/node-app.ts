@@ -12,7 +12,7 @@ import { ConnectionGate } from "../../netboot/http/connection-gate.ts";
 import { FileCache, type FileCacheLimits } from "../../netboot/http/boot/file-cache.ts";
 import { frameTestRoute } from "../../netboot/http/frame-test.ts";
 import { type NodeRouteDeps, nodeRoutes } from "./node-routes.ts";
-import { problemHandler } from "../../netboot/http/problem.ts";
+import { jsonErrorHandler } from "../../netboot/http/error-handler.ts";
 import { RequestPacer } from "../../netboot/http/request-pacer.ts";
 import { ScriptBatch } from "../../netboot/http/boot/script-batch.ts";
 import { Transfers } from "../../netboot/http/boot/transfers.ts";
@@ -119,6 +119,6 @@ function nodeApp(
   app.use((request) => {
     throw new AppError("not-found", `${request.path} not found`);
   });
-  app.use(problemHandler(deps.log));
+  app.use(jsonErrorHandler(deps.log));
   return app;
 }

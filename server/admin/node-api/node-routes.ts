@@ -43,7 +43,7 @@ export type NodeRouteDeps = {
   directory: Directory;
   credentials: Credentials;
   access: BootAccess;
-  exchanges: Pick<Exchanges, "plainObstacle" | "recordTls">;
+  exchanges: Pick<Exchanges, "plainTextRefusal" | "recordTls">;
   overlays: Pick<Overlays, "forInitrd">;
   identities: Pick<Identities, "challenge">;
   transfers: Transfers;
@@ -255,7 +255,7 @@ function authenticate(
       sender.node,
       { address },
       "credential",
-      deps.exchanges.plainObstacle(sender.node),
+      deps.exchanges.plainTextRefusal(sender.node),
     );
   if (sender.proof !== "credential") {
     if (sender.proof !== "boot-id" && !deps.access.isNode(sender.node, { address }))

@@ -39,7 +39,7 @@ export type Checkout = {
   /** The place of `images.d` on this machine. */
   definitions: string;
   /** The errors of the files that could not be read. */
-  faults: readonly ValidationError[];
+  errors: readonly ValidationError[];
   warnings: readonly string[];
 };
 
@@ -54,36 +54,36 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
     warnings: [...checkout.warnings, ...read.warnings],
     notChecked: [],
   };
-  const report = (faults: readonly ValidationError[], place = (fault: ValidationError) => fault): void => {
-    for (const fault of faults) {
-      if (isUnavailable(fault))
-        result.notChecked.push({ subject: errorLocation(place(fault)), reason: fault.message });
-      else result.errors.push(place(fault));
+  const report = (errors: readonly ValidationError[], place = (error: ValidationError) => error): void => {
+    for (const error of errors) {
+      if (isUnavailable(error))
+        result.notChecked.push({ subject: errorLocation(place(error)), reason: error.message });
+      else result.errors.push(place(error));
     }
   };
   const files = siteFilesOf(checkout.entries);
   const ofFiles = [
-    ...checkout.faults,
+    ...checkout.errors,
     ...siteFileErrors(files, [...description.groups, ...description.nodes], checkout.definitions),
   ];
   report(ofFiles);
   const fileErrors = result.errors.length;
   // The cluster file reports each reference that could not be read a second time.
-  const unread = new Set(checkout.faults.map(errorLocation));
-  report(read.faults.filter((fault) => !unread.has(errorLocation(fault))));
+  const unread = new Set(checkout.errors.map(errorLocation));
+  report(read.errors.filter((error) => !unread.has(errorLocation(error))));
 
   const { view, nodeFiles } = emptyHead(config ?? assumedConfig(description));
   const tooLarge = atOnce(sizeErrors(description));
   report(tooLarge, placed);
   if (tooLarge.length > 0) return result;
-  const { target, faults } = atOnce(planTarget(withKnownTimeZones(description, result.notChecked), view));
+  const { target, errors } = atOnce(planTarget(withKnownTimeZones(description, result.notChecked), view));
   const { directory } = target;
   const concernsAssumedNetwork = ({ path: [, name = ""], message }: ValidationError): boolean => {
     const node = directory.byName(name);
     return config === undefined && node !== undefined && message === addressError(node.ip, view.site);
   };
   report(
-    faults.filter((fault) => !concernsAssumedNetwork(fault) && !concernsUnreadFile(fault, checkout.faults)),
+    errors.filter((error) => !concernsAssumedNetwork(error) && !concernsUnreadFile(error, checkout.errors)),
     placed,
   );
 
@@ -101,7 +101,7 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
     directory.applySiteFiles(
       withEmptyTemplates(files, [...invalidFiles, ...absent.map(({ subject }) => subject)]),
     );
-    report(await nodeFiles.faults(nodes, directory), placed);
+    report(await nodeFiles.errors(nodes, directory), placed);
     const slurmConf = bytesOf(files.get("slurm.conf") ?? { path: "slurm.conf" }).toString();
     const misnamed = nameErrors(
       slurmConf,
@@ -120,13 +120,13 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
   result.notChecked.push(...gapsWithoutHead(description, files, config));
   const needed = neededItems(directory, files, { defaultImage: config?.image, slurm: undefined });
   // An invalid cluster file does not show which files are needed.
-  const isHarmless = (fault: ValidationError): boolean =>
+  const isHarmless = (error: ValidationError): boolean =>
     isValid &&
-    ofFiles.includes(fault) &&
-    fault.source?.startsWith(`${checkout.file}:`) !== true &&
-    affectedItems(fault, needed).length === 0;
+    ofFiles.includes(error) &&
+    error.source?.startsWith(`${checkout.file}:`) !== true &&
+    affectedItems(error, needed).length === 0;
   result.warnings.push(...result.errors.filter(isHarmless).map(skipWarning));
-  return { ...result, errors: result.errors.filter((fault) => !isHarmless(fault)) };
+  return { ...result, errors: result.errors.filter((error) => !isHarmless(error)) };
 }
 
 function isUnavailable({ reason }: ValidationError): boolean {
@@ -137,7 +137,7 @@ function isUnavailable({ reason }: ValidationError): boolean {
 function concernsUnreadFile({ path }: ValidationError, unread: readonly ValidationError[]): boolean {
   const [section, target, field] = path.slice(3);
   if (section !== "files" || field !== undefined) return false;
-  return unread.some((fault) => fault.path[3] === "files" && `${target}/`.startsWith(`${fault.path[4]}/`));
+  return unread.some((error) => error.path[3] === "files" && `${target}/`.startsWith(`${error.path[4]}/`));
 }
 
 /** Returns the templates in use that the checkout lacks for a good reason. Any other missing template is an error. */

@@ -12,13 +12,13 @@ import { bytesOf, definedImages, kindOf, type SiteFiles, siteFilesOf } from "../
 import { entriesInEffect } from "../../state/site-files/own-files.ts";
 import { unpackDefinitions } from "../../state/site-files/tree.ts";
 
-/** `fault` is set if the build cannot succeed. */
+/** `error` is set if the build cannot succeed. */
 export type Build = {
   name: string;
   reference: string;
   command: string;
   reason: string;
-  fault?: ValidationError;
+  error?: ValidationError;
 };
 
 /** Returns the builds that the referenced images need to match their applied definitions. A base comes before the images on it. */
@@ -47,8 +47,8 @@ export async function pendingBuilds(
     visited.add(command);
     const options = { ...places, tag, architecture, nodeBinary: pinnedNode };
     const base = orUndefined(() => resolveRecipe({ name }, options))?.derived?.from;
-    const add = (reason: string, fault?: ValidationError): true => {
-      builds.push({ name, reference, command, reason, ...(fault && { fault }) });
+    const add = (reason: string, error?: ValidationError): true => {
+      builds.push({ name, reference, command, reason, ...(error && { error }) });
       return true;
     };
     if (base !== undefined && (await needsBuild(base, architecture))) return add(`its base ${base} changes`);

@@ -23,8 +23,8 @@ type Owners = readonly Pick<Group, "settings">[];
 
 /** Returns the errors of a checkout that can be found without a head or an image. `checkedOut` is the place of its `images.d`. */
 export function siteFileErrors(files: SiteFiles, owners: Owners, checkedOut: string): ValidationError[] {
-  const faults = layoutErrors(files);
-  return faults.length > 0 ? faults : atOnce(contentErrors(files, owners, checkedOut));
+  const errors = layoutErrors(files);
+  return errors.length > 0 ? errors : atOnce(contentErrors(files, owners, checkedOut));
 }
 
 /** Returns the errors in the paths and the total size. Nothing else may use files that have such errors. */
@@ -50,7 +50,7 @@ export function* contentErrors(
   return [
     ...(yield* mapInSteps(templates, (entry) => templateErrors(entry, uses.get(entry.path) === true))).flat(),
     ...slurmFileErrors(files),
-    ...imageFaults(files, checkedOut),
+    ...imageErrors(files, checkedOut),
   ];
 }
 
@@ -60,13 +60,11 @@ function templateErrors(entry: SiteEntry, isSecret: boolean): readonly Validatio
     return [];
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
-    return isSecret
-      ? error.faults.map((fault) => ({ ...fault, message: secretTemplateError }))
-      : error.faults;
+    return isSecret ? error.errors.map((each) => ({ ...each, message: secretTemplateError })) : error.errors;
   }
 }
 
-function imageFaults(files: SiteFiles, checkedOut: string | undefined): ValidationError[] {
+function imageErrors(files: SiteFiles, checkedOut: string | undefined): ValidationError[] {
   const misnamed = [...files.keys()]
     .filter((path) => /^images\.d\/(?:[^/]+\/image\.yml|image\.ya?ml)$/.test(path))
     .map((source) => ({ source, path: [], message: "a definition must be named images.d/NAME/image.yaml" }));

@@ -70,15 +70,15 @@ export function itemsOfError({ source = "" }: ValidationError): readonly string[
 }
 
 /** Returns the needed items that an error affects. */
-export function affectedItems(fault: ValidationError, needed: readonly string[]): string[] {
-  return itemsOfError(fault).flatMap((item) =>
+export function affectedItems(error: ValidationError, needed: readonly string[]): string[] {
+  return itemsOfError(error).flatMap((item) =>
     needed.some((each) => isPartOf(each, item)) ? item : needed.filter((each) => isPartOf(item, each)),
   );
 }
 
 /** Returns the warning about a file with an error. A template is not quoted, because only its use can mark it as secret. */
-export function skipWarning(fault: ValidationError): string {
-  const place = errorLocation(fault);
-  const message = /\.hbs:\d/.test(place) ? "the template has an error" : withoutPasswords(fault.message);
+export function skipWarning(error: ValidationError): string {
+  const place = errorLocation(error);
+  const message = /\.hbs:\d/.test(place) ? "the template has an error" : withoutPasswords(error.message);
   return `${place}: ${message} (not applied; the cluster does not depend on it)`;
 }

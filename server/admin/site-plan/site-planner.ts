@@ -3,7 +3,7 @@ import { foldNames } from "../../../common/fold-names.ts";
 import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
 import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
 import type { Config } from "../../state/config/config.ts";
-import { contentFault } from "../../state/inventory/file/source-content.ts";
+import { contentError } from "../../state/inventory/file/source-content.ts";
 import type { Target } from "../../state/inventory/target.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { imageNameOf } from "../../state/model/image-reference.ts";
@@ -39,15 +39,15 @@ type Deps = {
 
 /** `rebuilt` has the nodes whose image is among the builds. */
 export type SiteReview = {
-  faults: ValidationError[];
+  errors: ValidationError[];
   warnings: string[];
   builds: Build[];
   rebuilt: ClusterNode[];
 };
 
-export function siteError(faults: readonly ValidationError[]): AppError {
-  const count = faults.length === 1 ? "1 error" : `${faults.length} errors`;
-  return new AppError("invalid", `the site has ${count}`, { faults: limitErrors(faults) });
+export function siteError(errors: readonly ValidationError[]): AppError {
+  const count = errors.length === 1 ? "1 error" : `${errors.length} errors`;
+  return new AppError("invalid", `the site has ${count}`, { errors: limitErrors(errors) });
 }
 
 /** Plans the part of a change that concerns templates, Slurm's files and image definitions. */
@@ -82,8 +82,8 @@ export class SitePlanner {
     const { config, directory } = this.#deps;
     if (wanted !== undefined && "entries" in wanted) {
       const kept = wanted.merge ? directory.siteFiles().values() : [];
-      const faults = layoutErrors(new Map([...siteFilesOf(kept), ...siteFilesOf(wanted.entries)]));
-      if (faults.length > 0) throw siteError(faults);
+      const errors = layoutErrors(new Map([...siteFilesOf(kept), ...siteFilesOf(wanted.entries)]));
+      if (errors.length > 0) throw siteError(errors);
     }
     return proposeFiles(directory.siteFiles(), wanted, (item) => readOwnItem(config, item), skipped);
   }
@@ -93,18 +93,18 @@ export class SitePlanner {
    * for the errors of files that the client did not send, which the head's own can stand in for.
    */
   harmless(
-    faults: readonly ValidationError[],
+    errors: readonly ValidationError[],
     proposed: Directory,
     areUnread = false,
-  ): { faults: ValidationError[]; items: string[] } {
-    if (faults.length === 0) return { faults: [], items: [] };
+  ): { errors: ValidationError[]; items: string[] } {
+    if (errors.length === 0) return { errors: [], items: [] };
     const { config, slurm } = this.#deps;
     const needed = neededItems(proposed, proposed.siteFiles(), {
       defaultImage: config.image,
       slurm: slurm.setup,
     });
-    const found = faults.filter((fault) =>
-      affectedItems(fault, needed).every(
+    const found = errors.filter((error) =>
+      affectedItems(error, needed).every(
         (item) => this.#isBuiltElsewhere(item) || (areUnread && this.#usesOwn(item)),
       ),
     );
@@ -112,7 +112,7 @@ export class SitePlanner {
     // The files beside the configuration of another Slurm are not meant for the head either.
     const isForeign = items.includes("slurm.conf") && !needed.includes("slurm.conf");
     return {
-      faults: found,
+      errors: found,
       items: [...items, ...slurmNames.filter((name) => isForeign && !needed.includes(name))],
     };
   }
@@ -138,7 +138,7 @@ export class SitePlanner {
     if (own === undefined) return stored.length === 0 && existsSync(ownPlace(config, item) ?? "");
     return (
       outranks(own, stored) &&
-      own.entries.every((entry) => contentFault(entry.path, bytesOf(entry)) === undefined)
+      own.entries.every((entry) => contentError(entry.path, bytesOf(entry)) === undefined)
     );
   }
 
@@ -146,11 +146,11 @@ export class SitePlanner {
   async review({ files, requested, changes, warnings }: Proposal, proposed: Directory): Promise<SiteReview> {
     const { config, catalog, slurm: cluster } = this.#deps;
     const paths = changes.map(({ path }) => path);
-    const faults =
+    const errors =
       paths.length === 0
         ? []
         : await inSlices(contentErrors(files, [...proposed.groups(), ...proposed.nodes()]));
-    const isSound = (kind: string): boolean => faults.every(({ source = "" }) => kindOf(source) !== kind);
+    const isSound = (kind: string): boolean => errors.every(({ source = "" }) => kindOf(source) !== kind);
     const ofSlurm = paths.filter((path) => kindOf(path) === "slurm");
     // An unchanged slurm.conf may have been applied before an image could check it.
     if (requested.includes("slurm.conf") && files.has("slurm.conf")) ofSlurm.push("slurm.conf");
@@ -163,11 +163,11 @@ export class SitePlanner {
     const builds = isSound("image") ? await pendingBuilds(this.#deps, files, new Set(images)) : [];
     const items = new Set(paths.map(itemOf));
     // A problem of an unchanged definition must not block other changes.
-    const ofBuilds = builds.flatMap(({ name, fault }) =>
-      fault && items.has(`images.d/${name}`) ? [fault] : [],
+    const ofBuilds = builds.flatMap(({ name, error }) =>
+      error && items.has(`images.d/${name}`) ? [error] : [],
     );
     return {
-      faults: [...faults, ...(slurm?.faults ?? []), ...ofBuilds],
+      errors: [...errors, ...(slurm?.errors ?? []), ...ofBuilds],
       warnings: [...warnings, ...(slurm?.warnings ?? [])],
       builds,
       rebuilt: nodes.filter((_, at) => builds.some(({ reference }) => reference === images[at])),

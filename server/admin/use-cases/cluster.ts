@@ -83,7 +83,7 @@ export function clusterFile({
   const siteFiles = entries && {
     entries,
     merge,
-    unread: unreadFiles.map((fault) => ({ ...fault, path: [] })),
+    unread: unreadFiles.map((error) => ({ ...error, path: [] })),
   };
   if (!merge) return { text: whole, siteFiles, read: () => readClusterAside(text, file, sources) };
   return {
@@ -143,7 +143,7 @@ export class ClusterUseCases {
 
   /** Validates the stored nodes and groups against the current configuration and templates. */
   check(): Promise<readonly ValidationError[]> {
-    return this.#inventory.faults();
+    return this.#inventory.errors();
   }
 
   /** Returns the changes that would lead to the desired state. @throws AppError("invalid") */
@@ -220,13 +220,13 @@ export class ClusterUseCases {
     const draft = { ...(await read()), hash: this.#hash(text, proposal), siteFiles, skipped };
     if (overridden.length === 0 || overrideEdits === true) return this.#planDraft(draft, view);
     const warnings = [...(draft.warnings ?? [])];
-    let obstacle: AppError | undefined;
+    let refusal: AppError | undefined;
     try {
       if (overrideEdits === undefined) return await this.#planDraft(draft, view);
     } catch (error) {
       if (!(error instanceof AppError)) throw error;
-      obstacle = error;
-      const causes = error.faults.length === 0 ? [error.message] : error.faults.map(formatError);
+      refusal = error;
+      const causes = error.errors.length === 0 ? [error.message] : error.errors.map(formatError);
       warnings.push(...causes.map((cause) => `the head's edits cannot be overridden: ${cause}`));
     }
     for (const { item, place } of overridden) {
@@ -234,7 +234,7 @@ export class ClusterUseCases {
       warnings.push(`${item} is not applied, because the head's own ${place} differs`);
     }
     const plan = await this.#planDraft({ ...draft, skipped, warnings }, view).catch((error: unknown) => {
-      throw obstacle ?? error;
+      throw refusal ?? error;
     });
     return { ...plan, answer: { ...plan.answer, keptEdits: overridden.map(({ place }) => place) } };
   }
@@ -253,32 +253,32 @@ export class ClusterUseCases {
     const proposal = this.#site.propose(siteFiles, skipped);
     const tooLarge = await inSlices(sizeErrors(description, view.directory));
     if (tooLarge.length > 0) await checkInventory(tooLarge);
-    const { target, faults } = await this.#inventory.withFreeAddresses(
+    const { target, errors } = await this.#inventory.withFreeAddresses(
       () => inSlices(planTarget({ ...description, siteFiles: proposal.files }, view)),
-      ({ target: { added, chosenAddresses }, faults: errors }) =>
+      ({ target: { added, chosenAddresses }, errors }) =>
         errors.length > 0 ? [] : added.flatMap(({ name, ip }) => (chosenAddresses.has(name) ? ip : [])),
     );
     const unread = unreadOf(siteFiles);
     const missing = new Set(unread).difference(
-      new Set(this.#site.harmless(unread, target.directory, true).faults),
+      new Set(this.#site.harmless(unread, target.directory, true).errors),
     );
     if (missing.size > 0) throw siteError([...missing]);
     // The inventory must be valid before Slurm and the images are checked against it.
-    const inventoryFaults = [...faults, ...(await this.#frontend.check(target.checkedServices))];
-    await checkInventory(inventoryFaults);
+    const inventoryErrors = [...errors, ...(await this.#frontend.check(target.checkedServices))];
+    await checkInventory(inventoryErrors);
     const review = await this.#site.review(proposal, target.directory);
-    const harmless = this.#site.harmless(review.faults, target.directory);
+    const harmless = this.#site.harmless(review.errors, target.directory);
     if (harmless.items.some((item) => !skipped.includes(item)))
       return this.#planDraft(
         {
           ...draft,
           skipped: [...skipped, ...harmless.items],
-          warnings: [...warnings, ...limitErrors(harmless.faults).map(skipWarning)],
+          warnings: [...warnings, ...limitErrors(harmless.errors).map(skipWarning)],
         },
         view,
       );
     const check = (found: readonly ValidationError[]): Promise<void> =>
-      checkTogether(checkInventory(found), review.faults);
+      checkTogether(checkInventory(found), review.errors);
     const answer = await inSlices(planResponse(target, view.directory, { hash, isUp }));
     Object.assign(
       answer,
@@ -353,18 +353,18 @@ function unreadOf(wanted: WantedFiles | undefined): readonly ValidationError[] {
 /** Reports the errors of the site's files together with those of the inventory. */
 async function checkTogether(
   inventoryCheck: Promise<void>,
-  faults: readonly ValidationError[],
+  errors: readonly ValidationError[],
 ): Promise<void> {
-  if (faults.length === 0) return inventoryCheck;
+  if (errors.length === 0) return inventoryCheck;
   const others = await inventoryCheck.then(
     () => [],
     (error: unknown) => {
-      if (error instanceof AppError) return error.faults;
+      if (error instanceof AppError) return error.errors;
       throw error;
     },
   );
   // A template that cannot be compiled also fails for each node that uses it.
   const repeats = ({ message }: ValidationError): boolean =>
-    faults.some(({ source }) => message.startsWith(`${source}: `));
-  throw siteError([...faults, ...others.filter((fault) => !repeats(fault))]);
+    errors.some(({ source }) => message.startsWith(`${source}: `));
+  throw siteError([...errors, ...others.filter((error) => !repeats(error))]);
 }

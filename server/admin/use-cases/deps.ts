@@ -12,7 +12,7 @@ import type { JournalStore } from "../../network-services/logs/store.ts";
 import type { UnknownBmcs } from "../../network-services/management/unknown-bmcs.ts";
 import type { LoaderKind } from "../../state/model/arch.ts";
 import type { Directory } from "../../state/model/directory.ts";
-import type { HeadFault } from "../../state/model/explanation.ts";
+import type { BootProblem } from "../../state/model/explanation.ts";
 import type { ImageCatalog, ImageVersion } from "../../state/model/image.ts";
 import type { Fence, Restart } from "../../state/model/member.ts";
 import type { ClusterNode, Lease } from "../../state/model/node.ts";
@@ -61,7 +61,7 @@ export type RunningHead = {
   /** Returns the machine that has leased an address outside the pools. */
   leaseHolder: (ip: Lease["ip"]) => Lease["mac"] | undefined;
   /** Returns the problems of the head's servers that would stop a boot. */
-  faults: () => readonly HeadFault[];
+  bootProblems: () => readonly BootProblem[];
   /** The head's side of the nodes' network. `probe` takes a few tenths of a second. */
   network?: {
     mtu: () => number | undefined;

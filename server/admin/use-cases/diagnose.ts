@@ -1,9 +1,9 @@
 import { monotonicClock, systemClock } from "../../base/lib/clock.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { type Mac, parseMac } from "../../base/lib/mac.ts";
-import { rebuildCommand } from "../../netboot/boot/head-faults.ts";
+import { rebuildCommand } from "../../netboot/boot/boot-problems.ts";
 import { loaderDirectories } from "../../netboot/boot/loader-directories.ts";
-import { secureBootFault } from "../../netboot/boot/secure-boot.ts";
+import { secureBootProblem } from "../../netboot/boot/secure-boot.ts";
 import { accessFacts, isAccessRefusal } from "../../netboot/tracker/access-findings.ts";
 import type { Case } from "../../netboot/tracker/case.ts";
 import { diagnose } from "../../netboot/tracker/diagnosis.ts";
@@ -13,7 +13,7 @@ import { RootFileChecks } from "../../nodes/image/root-check.ts";
 import { powerFacts } from "../../nodes/power/findings.ts";
 import { loaderKindFor } from "../../state/model/arch.ts";
 import type { BootEvent } from "../../state/model/boot-event.ts";
-import type { HeadFault } from "../../state/model/explanation.ts";
+import type { BootProblem } from "../../state/model/explanation.ts";
 import { type Facts, known, type PowerLookup } from "../../state/model/findings.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { type Phase, stepIndex } from "../../state/model/phase.ts";
@@ -109,7 +109,7 @@ export class DiagnoseUseCases {
       ...(await this.#history(mac, tracker.phaseOfMachine(mac), boot?.id, events)),
       machine: tracker.discovered().find((seen) => seen.mac === mac),
       phaseSinceMs: boot?.startedAtMs ?? 0,
-      bootProblems: running()?.faults() ?? [],
+      bootProblems: running()?.bootProblems() ?? [],
     };
   }
 
@@ -171,9 +171,9 @@ export class DiagnoseUseCases {
     return problems.filter(({ kind }) => !explained.has(kind));
   }
 
-  async #bootProblemsOf(node: ClusterNode, events: readonly BootEvent[]): Promise<HeadFault[]> {
+  async #bootProblemsOf(node: ClusterNode, events: readonly BootEvent[]): Promise<BootProblem[]> {
     const { running, directory, nextBoots } = this.#deps;
-    const ofServers = running()?.faults() ?? [];
+    const ofServers = running()?.bootProblems() ?? [];
     if (bootsLocally(node, directory)) return ofServers.filter(({ stops }) => stops === "offered");
     return [
       ...(await nextBoots.problemsOf(node)),
@@ -183,18 +183,18 @@ export class DiagnoseUseCases {
     ];
   }
 
-  #untrustedKernel(node: ClusterNode, events: readonly BootEvent[]): HeadFault[] {
+  #untrustedKernel(node: ClusterNode, events: readonly BootEvent[]): BootProblem[] {
     const { bootPlans, config, catalog, loaderFor, tracker } = this.#deps;
     const { image } = bootPlans.planOf(node);
     const { firmware = "uefi-x64" } = tracker.bootFactsOf(node);
     const usesShim = firmware === "uefi-x64" && loaderKindFor(firmware, loaderFor(node)) === "shim";
     // GRUB fetches the initrd only after it has accepted the kernel.
     if (image === undefined || !usesShim || events.some(({ kind }) => kind === "initrd")) return [];
-    return [secureBootFault(image, loaderDirectories(config, catalog)) ?? []].flat();
+    return [secureBootProblem(image, loaderDirectories(config, catalog)) ?? []].flat();
   }
 
   /** Checks the head's copy of the root file that a node has booted. That reads the whole file, so it is done only for a node in trouble. */
-  async #rootDamage(node: ClusterNode): Promise<HeadFault[]> {
+  async #rootDamage(node: ClusterNode): Promise<BootProblem[]> {
     const { tracker, catalog } = this.#deps;
     const nowMs = systemClock.nowMs();
     const { phase, phaseSinceMs } = tracker.stateOf(node);

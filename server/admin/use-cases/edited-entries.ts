@@ -60,7 +60,7 @@ export function editedEntries(request: EditRequest, directory: Directory, newest
 function throwConflict(error: unknown, newest: number): never {
   if (!(error instanceof AppError)) throw error;
   throw new AppError("conflict", "another change has set some of the edited values meanwhile", {
-    faults: error.faults,
+    errors: error.errors,
     reason: { code: "edit-conflict", change: String(newest) },
   });
 }
@@ -128,9 +128,9 @@ async function merged(
       const settings = withKeptSecrets(result.settings, stored.settings, hidden);
       // Two valid changes can make an invalid entry together. The schema also restores the order of the fields.
       const read = readSettings(settings ?? {});
-      if ("faults" in read)
+      if ("errors" in read)
         errors.push(
-          ...read.faults.map(({ path, message }) => ({ path: [kind, name, "settings", ...path], message })),
+          ...read.errors.map(({ path, message }) => ({ path: [kind, name, "settings", ...path], message })),
         );
       else all.set(name, settings === undefined ? result : { ...result, settings: read.settings });
     });

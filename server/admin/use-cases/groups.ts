@@ -47,7 +47,7 @@ export class GroupUseCases {
     return this.#inventory.exclusive((view) => {
       const message = name === allGroup ? undefined : nameError("group", name);
       if (message !== undefined)
-        throw new AppError("invalid", "cannot add the group", { faults: [{ path: ["name"], message }] });
+        throw new AppError("invalid", "cannot add the group", { errors: [{ path: ["name"], message }] });
       if (view.directory.group(name) !== undefined)
         throw new AppError("conflict", `the group ${name} already exists`, {
           hint: `provision set-group ${name}`,
@@ -101,7 +101,7 @@ export class GroupUseCases {
       const group = existingGroup(name, directory, "provision list-groups");
       const message = nameError("group", newName);
       if (message !== undefined)
-        throw new AppError("invalid", rejected, { faults: [{ path: ["newName"], message }] });
+        throw new AppError("invalid", rejected, { errors: [{ path: ["newName"], message }] });
       if (directory.group(newName) !== undefined)
         throw new AppError("conflict", `the group ${newName} already exists`);
       const change = await inSlices(replaceGroups([group], newName, directory));

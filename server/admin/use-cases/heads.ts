@@ -153,13 +153,13 @@ function inviteMore(
 ): Promise<InvitationsResponse> {
   const { self, roster } = pair.membership();
   const current = { address: self.address, name: self.name, takeoverSeconds: roster.takeoverMs / 1000 };
-  const faults = Object.entries(current)
+  const errors = Object.entries(current)
     .filter(([field, value]) => (given[field as keyof typeof given] ?? value) !== value)
     .map(([field, value]) => ({
       path: [field],
       message: `is ${value}, and only the first invitation can set it`,
     }));
-  if (faults.length > 0) throw new AppError("invalid", "this head is already a member", { faults });
+  if (errors.length > 0) throw new AppError("invalid", "this head is already a member", { errors });
   return pair.invite(expiresAtMs, dryRun);
 }
 

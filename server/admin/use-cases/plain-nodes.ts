@@ -33,7 +33,7 @@ export async function listPlainNodes({
   const found = await inSlices(
     mapInSteps(directory.nodes(), (node) => {
       const cause = causeOf(node);
-      return cause && { name: node.name, ...cause, refused: exchanges.plainObstacle(node) !== undefined };
+      return cause && { name: node.name, ...cause, refused: exchanges.plainTextRefusal(node) !== undefined };
     }),
   );
   return found.filter((each) => each !== undefined);

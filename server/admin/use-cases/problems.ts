@@ -93,34 +93,34 @@ export class ProblemList {
   /** A drain announces work on the node, so its problems raise no alarm unless they lose data. */
   ofNode(node: ClusterNode, nowMs: number): OpenProblem[] {
     const isDrained = this.#deps.jobRules.of(node.id).drained !== undefined;
-    return this.#problemsOf(node, nowMs).map((finding) =>
-      ofNode(node, isDrained && !finding.losesData ? { ...finding, isPlanned: true } : finding),
+    return this.#problemsOf(node, nowMs).map((problem) =>
+      ofNode(node, isDrained && !problem.losesData ? { ...problem, isPlanned: true } : problem),
     );
   }
 
   #problemsOf(node: ClusterNode, nowMs: number): Problem<NodeKind>[] {
     const { tracker } = this.#deps;
     const { phase, phaseSinceMs } = tracker.stateOf(node);
-    const findings =
+    const problems =
       phase === "up" ? this.#whileUp(node) : [this.#absences.problemOf(node, nowMs) ?? []].flat();
-    findings.push(...this.#deps.reportWatch.problemsOf(node, phase, findings));
-    const obstacle = this.#nextBootProblems.get(node.id);
-    if (obstacle !== undefined)
-      findings.push({
+    problems.push(...this.#deps.reportWatch.problemsOf(node, phase, problems));
+    const nextBoot = this.#nextBootProblems.get(node.id);
+    if (nextBoot !== undefined)
+      problems.push({
         kind: "next-boot",
         subject: "",
-        text: bootProblemText(obstacle),
-        remedy: obstacle.hint,
+        text: bootProblemText(nextBoot),
+        remedy: nextBoot.hint,
       });
     const waitingFor = nowMs - phaseSinceMs < longWaitMs ? undefined : waitOf(tracker, node, nowMs);
     if (waitingFor !== undefined)
-      findings.push({ kind: "wait", subject: "", text: `waiting for ${waitingFor}` });
-    return findings;
+      problems.push({ kind: "wait", subject: "", text: `waiting for ${waitingFor}` });
+    return problems;
   }
 
   #whileUp(node: ClusterNode): Problem<NodeKind>[] {
     const { tracker, storage, directory, jobRules, nodeChecks } = this.#deps;
-    const findings = reportedProblems(
+    const problems = reportedProblems(
       tracker.statusOf(node),
       storage.stateOf(node.id),
       effectiveSettings(node, directory),
@@ -128,7 +128,7 @@ export class ProblemList {
     // A template that fails in an update fails in the next boot too, and is reported once.
     if (this.#nextBootProblems.get(node.id)?.stops !== "overlay")
       for (const text of this.updates.of(node)?.errors ?? [])
-        findings.push({
+        problems.push({
           kind: "rendering",
           subject: "",
           text: `${text}; the node keeps the last good version`,
@@ -139,15 +139,15 @@ export class ProblemList {
       // A drain outlasts a reboot until its check has run again.
       const isPlanned = report === undefined || report.pendingChecks?.includes(check) === true;
       const fails = nodeChecks.failures.get(node.id)?.some((each) => each.check === check) === true;
-      if (fails && !findings.some((each) => each.check === check))
-        findings.push({
+      if (fails && !problems.some((each) => each.check === check))
+        problems.push({
           kind: "unhealthy",
           subject: check,
           text: `drained for ${failuresText([failure])}`,
           isPlanned,
         });
     }
-    return findings;
+    return problems;
   }
 
   /** An unreadable image store leaves the earlier results in place, and must not hide the other problems. */

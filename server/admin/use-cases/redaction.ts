@@ -107,9 +107,9 @@ export async function* eachWithoutQuotations<Item>(
 
 export function errorWithoutQuotations(error: unknown, caller: Pick<Caller, "role">): unknown {
   if (!(error instanceof AppError) || hasRole(caller, "admin")) return error;
-  const { message, faults, hint, reason } = error;
+  const { message, errors, hint, reason } = error;
   const shown = withoutQuotations(
-    { message, faults, ...(hint && { hint }), ...(reason && { reason }) },
+    { message, errors, ...(hint && { hint }), ...(reason && { reason }) },
     caller,
   );
   return new AppError(error.code, shown.message, { ...shown, cause: error });

@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { posix } from "node:path";
-import { buildCommand } from "../../netboot/boot/architecture-fault.ts";
+import { buildCommand } from "../../netboot/boot/architecture-problem.ts";
 import { type ScriptClient, ipxeClient } from "../../netboot/boot/boot-script.ts";
 import { previewOptions, previewProxy } from "../../netboot/dhcp/preview.ts";
 import { AppError } from "../../base/lib/errors.ts";

@@ -139,19 +139,19 @@ export class TokenUseCases {
   }
 
   #validate(name: string, lifetimeSeconds: number): void {
-    const faults = [];
+    const errors = [];
     if (!/^[A-Za-z0-9][\w.@-]{0,62}$/.test(name))
-      faults.push({
+      errors.push({
         path: ["name"],
         message:
           "expected 1 to 63 letters, digits or the characters . _ @ -, starting with a letter or digit",
       });
     if (!(lifetimeSeconds >= 1 && lifetimeSeconds <= limits.tokenDays * daySeconds))
-      faults.push({
+      errors.push({
         path: ["lifetimeSeconds"],
         message: `must be from 1 second to ${limits.tokenDays} days`,
       });
-    if (faults.length > 0) throw new AppError("invalid", "cannot add the token", { faults });
+    if (errors.length > 0) throw new AppError("invalid", "cannot add the token", { errors });
     if (this.#named(name) !== undefined)
       throw new AppError("conflict", `the token ${name} already exists`, {
         hint: `choose another name, or run provision remove-token ${name}`,

@@ -62,6 +62,6 @@ function checkOnlyCommentsAreInvalid(bytes: Buffer, file: string): void {
   const index = lines.findIndex((line) => line.split(/(?:^|\s)#/, 1)[0]?.includes("\uFFFD"));
   if (index === -1) return;
   throw new AppError("invalid", `${file} is not encoded in UTF-8`, {
-    faults: [{ source: `${file}:${index + 1}`, path: [], message: "invalid UTF-8; save the file as UTF-8" }],
+    errors: [{ source: `${file}:${index + 1}`, path: [], message: "invalid UTF-8; save the file as UTF-8" }],
   });
 }

@@ -4,7 +4,7 @@ export { errnoOf, messageOf, orUndefined } from "../../../common/errors.ts";
 
 /** The category of an error. The tables below map each code to an HTTP status and an exit status. */
 export type ErrorCode =
-  | "invalid" // a value from outside is wrong; `faults` lists each
+  | "invalid" // a value from outside is wrong; `errors` lists each
   | "not-found"
   | "conflict" // the request is well formed but clashes with what is there
   | "unauthenticated"
@@ -76,7 +76,7 @@ export function limitErrors(
 export class AppError extends Error {
   readonly code: ErrorCode;
   /** All validation errors that were found. */
-  readonly faults: readonly ValidationError[];
+  readonly errors: readonly ValidationError[];
   /** A suggested fix: a sentence or a command line. */
   readonly hint: string | undefined;
   /** Set if a caller needs to distinguish this error from others with the same `code`. */
@@ -86,7 +86,7 @@ export class AppError extends Error {
     code: ErrorCode,
     message: string,
     options: {
-      faults?: readonly ValidationError[];
+      errors?: readonly ValidationError[];
       hint?: string | undefined;
       reason?: Reason | undefined;
       cause?: unknown;
@@ -95,7 +95,7 @@ export class AppError extends Error {
     super(message, { cause: options.cause });
     this.name = "AppError";
     this.code = code;
-    this.faults = options.faults ?? [];
+    this.errors = options.errors ?? [];
     this.hint = options.hint;
     this.reason = options.reason;
   }

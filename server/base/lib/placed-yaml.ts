@@ -14,7 +14,7 @@ export type PlacedYaml = {
   /** The syntax tree of `value`. A program that rewrites the file must start from this tree, or the meaning of values may change. */
   document: Document;
   /** Syntax errors, each with `FILE:LINE` as its source. */
-  faults: readonly ValidationError[];
+  errors: readonly ValidationError[];
   /** Commas in lists that may or may not separate items. In `value`, they do. */
   unclear: readonly ValidationError[];
   /** Returns the position of the key or item at a path, or of its nearest parent that exists. */
@@ -41,7 +41,7 @@ export function parsePlacedYaml(
     const { line, col } = lines.linePos(offset);
     return { offset, line: Math.max(1, line), column: Math.max(1, col) };
   };
-  const faults: ValidationError[] = errors.map(({ offset, message }) => ({
+  const syntaxErrors: ValidationError[] = errors.map(({ offset, message }) => ({
     // The parser may have stopped before it counted the lines.
     source: `${file}:${document === undefined ? lineAt(text, offset) : position(offset).line}`,
     path: [],
@@ -49,9 +49,9 @@ export function parsePlacedYaml(
   }));
   let value: unknown;
   try {
-    if (faults.length === 0) value = document?.toJS();
+    if (syntaxErrors.length === 0) value = document?.toJS();
   } catch (error) {
-    faults.push({ source: `${file}:1`, path: [], message: messageOf(error) });
+    syntaxErrors.push({ source: `${file}:1`, path: [], message: messageOf(error) });
   }
   const pairs = new PairIndex();
   const positionOf = (path: readonly string[]): TextPosition => {
@@ -76,7 +76,7 @@ export function parsePlacedYaml(
     path: [],
     message,
   }));
-  return { value, document: document ?? new Document(), faults, unclear, positionOf, lineOf };
+  return { value, document: document ?? new Document(), errors: syntaxErrors, unclear, positionOf, lineOf };
 }
 
 function offsetOf(node: unknown): number {

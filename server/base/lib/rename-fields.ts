@@ -11,15 +11,15 @@ export async function renameFields<T>(
   try {
     return await action();
   } catch (error) {
-    if (!(error instanceof AppError) || error.faults.length === 0) throw error;
+    if (!(error instanceof AppError) || error.errors.length === 0) throw error;
     const renamed = new Map(Object.entries(names));
-    const faults = error.faults.map((fault) => {
-      const name = renamed.get(fault.path.join("."));
-      return name === undefined ? fault : { ...fault, path: [name] };
+    const errors = error.errors.map((each) => {
+      const name = renamed.get(each.path.join("."));
+      return name === undefined ? each : { ...each, path: [name] };
     });
     const { code, message, hint, reason } = error;
     throw new AppError(code, message, {
-      faults,
+      errors,
       reason,
       cause: error,
       ...(hint === undefined ? {} : { hint }),

@@ -56,7 +56,7 @@ export type DatagramHandlers = {
   /** `bytes` is good until this returns, and is overwritten then. */
   onDatagram: (bytes: Buffer, address: number, port: number) => void;
   /** A datagram that the kernel would not send (EPERM, ENETUNREACH…); the others are sent all the same. */
-  onSendFault?: (fault: SendError) => void;
+  onSendError?: (error: SendError) => void;
   onError?: (error: Error) => void;
 };
 
@@ -141,7 +141,7 @@ class Port implements DatagramPort {
     this.port = boundPort(fd);
     const onError = (name: string): void => handlers.onError?.(new Error(`cannot receive: ${name}`));
     this.#receiver = new DatagramReceiver(this.#libc, fd, numbers, datagramBytes, onError);
-    this.#sender = new DatagramSender(this.#libc, fd, numbers, (fault) => handlers.onSendFault?.(fault));
+    this.#sender = new DatagramSender(this.#libc, fd, numbers, (error) => handlers.onSendError?.(error));
     this.#busyPoll = new BusyPoll({
       isWanted: () => !this.#closed && isBusyPolled(),
       read: () => {

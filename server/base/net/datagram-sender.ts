@@ -41,7 +41,7 @@ export class DatagramSender {
   readonly #libc: Libc;
   readonly #fd: number;
   readonly #numbers: AddressNumbers;
-  readonly #onError: (fault: SendError) => void;
+  readonly #onError: (error: SendError) => void;
   // Held for as long as the kernel may read there.
   readonly #headers = pinnedBytes(queueMessages * messageWords * 4);
   readonly #vectors = pinnedBytes(queueVectors * vectorWords * 4);
@@ -64,7 +64,7 @@ export class DatagramSender {
   #unsent = 0;
 
   /** `onError`: of a datagram that could not be sent. */
-  constructor(libc: Libc, fd: number, numbers: AddressNumbers, onError: (fault: SendError) => void) {
+  constructor(libc: Libc, fd: number, numbers: AddressNumbers, onError: (error: SendError) => void) {
     this.#libc = libc;
     this.#fd = fd;
     this.#numbers = numbers;

@@ -108,7 +108,7 @@ export function isClaimed(area: Area): boolean {
 }
 
 /** Returns the foreign files that keep Provision from using an area. */
-export function obstaclesIn(area: Area): string[] {
+export function foreignFilesIn(area: Area): string[] {
   const { path, names, isExclusive = false } = area;
   if (statusOf(path) !== undefined && orUndefined(() => statSync(path))?.isDirectory() !== true)
     return [path];
@@ -135,7 +135,7 @@ export function namesOf(paths: readonly string[]): string {
 }
 
 /** @throws AppError("conflict") if there are any */
-export function refuseObstacles(paths: readonly string[]): void {
+export function refuseForeignFiles(paths: readonly string[]): void {
   if (paths.length > 0)
     throw new AppError("conflict", describeForeignFiles(paths), { hint: foreignFilesHint });
 }
@@ -146,7 +146,7 @@ export function refuseObstacles(paths: readonly string[]): void {
  */
 export function claim(area: Area, mode = 0o700): void {
   if (hasRecord(area.path)) return;
-  refuseObstacles(obstaclesIn(area));
+  refuseForeignFiles(foreignFilesIn(area));
   mkdirSync(area.path, { recursive: true, mode });
   if (area.isSelfEvident === true) return;
   const { trees, directories } = survey(
@@ -164,7 +164,7 @@ export function claim(area: Area, mode = 0o700): void {
 export function claimPaths(directory: string, names: readonly string[]): void {
   const listed = listedPaths(directory);
   const added = names.filter((name) => !listed.has(name));
-  refuseObstacles(added.map((name) => join(directory, name)).filter((path) => statusOf(path)));
+  refuseForeignFiles(added.map((name) => join(directory, name)).filter((path) => statusOf(path)));
   if (added.length > 0) writeRecord(directory, listed.union(new Set(added)));
 }
 

@@ -11,7 +11,7 @@ import { AppError, messageOf } from "../lib/errors.ts";
 export function templateError(error: unknown, place: string): AppError {
   const { line, message } = readMessage(messageOf(error));
   return new AppError("invalid", `cannot render the template ${place}`, {
-    faults: [{ source: line === undefined ? place : `${place}:${line}`, path: [], message }],
+    errors: [{ source: line === undefined ? place : `${place}:${line}`, path: [], message }],
     cause: error,
   });
 }

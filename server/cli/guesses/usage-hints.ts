@@ -1,7 +1,7 @@
 import type { Command, CommanderError } from "commander";
 import { AppError } from "../../base/lib/errors.ts";
 import { topicSummaries } from "../help-overview.ts";
-import { usageError } from "../output/problem.ts";
+import { usageError } from "../output/errors.ts";
 import type { CliContext } from "../run.ts";
 import { commandHints } from "./command-hints.ts";
 import { flagHints } from "./flag-hints.ts";
@@ -37,7 +37,7 @@ export async function withHints(
   const program = needsSummaries ? (await import("../program.ts")).createProgram(context) : parsed;
   const hint = hintText(program, hints);
   if (error instanceof AppError)
-    return new AppError(error.code, error.message, { faults: error.faults, hint });
+    return new AppError(error.code, error.message, { errors: error.errors, hint });
   return usageError("", error.message.replace(/^error: /, ""), hint);
 }
 

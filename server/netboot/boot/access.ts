@@ -75,13 +75,13 @@ export class BootAccess {
       throw this.#error(node, caller, step, "running");
   }
 
-  /** Rejects a request in plain text if there is an `obstacle` to that. @throws AppError "forbidden" */
-  refusePlain(node: ClusterNode, { address }: Caller, step: Step, obstacle: string | undefined): void {
-    if (obstacle === undefined) return;
+  /** Rejects a request in plain text if there is a `refusal`, which gives the reason. @throws AppError "forbidden" */
+  refusePlain(node: ClusterNode, { address }: Caller, step: Step, refusal: string | undefined): void {
+    if (refusal === undefined) return;
     this.#deps.refuse(node, {
       step,
       address,
-      message: `${address} sent a request without TLS, but ${obstacle}`,
+      message: `${address} sent a request without TLS, but ${refusal}`,
     });
     throw new AppError("forbidden", "this node must use TLS");
   }

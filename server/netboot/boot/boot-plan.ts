@@ -24,7 +24,7 @@ export type RootPlace = "nfs" | "nfs-directory" | "ram" | "disk";
 
 /**
  * Returns which image a node boots and where its root file system is. If the image was not built for `architecture`, the result contains a
- * version for another architecture, so that `architectureFault` can report the mismatch.
+ * version for another architecture, so that `architectureProblem` can report the mismatch.
  */
 export function planBoot(
   node: ClusterNode,

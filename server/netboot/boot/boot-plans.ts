@@ -5,7 +5,7 @@ import { cachedFind, type ImageCatalog, type ImageVersion } from "../../state/mo
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { Phase } from "../../state/model/phase.ts";
 import type { RackCache } from "../../state/model/rack-cache.ts";
-import { architectureOfFirmware } from "./architecture-fault.ts";
+import { architectureOfFirmware } from "./architecture-problem.ts";
 import { type BootPlan, kernelArguments, planBoot, type RootPlace } from "./boot-plan.ts";
 import { type BootUrls, cacheUrl } from "./boot-urls.ts";
 import { rootArguments, type RootForm } from "./root-arguments.ts";

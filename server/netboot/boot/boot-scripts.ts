@@ -11,7 +11,7 @@ import type { OneTimeOrder } from "../../state/model/one-time-boot.ts";
 import type { SmallInitrd } from "../../state/model/small-initrd.ts";
 import { bootsLocally } from "../../state/model/settings/local-boot.ts";
 import { type BootAccess, type Caller, type DenialReason, denialText } from "./access.ts";
-import { architectureFault, architectureOfFirmware } from "./architecture-fault.ts";
+import { architectureProblem, architectureOfFirmware } from "./architecture-problem.ts";
 import { type BootPlan, lacking } from "./boot-plan.ts";
 import { type ScriptClient, ipxeClient, type ScriptResponse } from "./boot-script.ts";
 import { type BootFile, cachedBootUrls, type IpFamily } from "./boot-urls.ts";
@@ -45,7 +45,7 @@ export type BootScriptsDeps = ScriptRendererDeps & {
   catalog: ImageCatalog;
   credentials: Credentials;
   access: BootAccess;
-  exchanges: Pick<Exchanges, "imageObstacle" | "hasUsedTls">;
+  exchanges: Pick<Exchanges, "imageRefusal" | "hasUsedTls">;
   record: RecordEvent;
   clock: Clock;
   caches: { hasSmallInitrd: (node: ClusterNode, image: ImageVersion, small: SmallInitrd) => boolean };
@@ -96,9 +96,9 @@ export class BootScripts {
     const plan = bootPlans.planOf(node, architectureOfFirmware(firmware), this.#findImage);
     const { image, root } = plan;
     if (image === undefined) return this.#noImageScript(machine, node, plan, client);
-    const mismatch = architectureFault(node, plan, firmware);
+    const mismatch = architectureProblem(node, plan, firmware);
     if (mismatch !== undefined) return this.#wrongArchitectureScript(machine, node, mismatch.message, client);
-    const tlsReason = this.#deps.exchanges.imageObstacle(node, image);
+    const tlsReason = this.#deps.exchanges.imageRefusal(node, image);
     if (tlsReason !== undefined) return this.#tlsRequiredScript(claimed, node, tlsReason, client);
 
     const queuedScript = this.#takeSlotOrQueue(machine, node, client);

@@ -20,7 +20,7 @@ import type { AccessRefusal } from "../../state/model/boot-event.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import type { RunningNodes } from "../../state/model/running-nodes.ts";
 
-type Deps = Required<Pick<ExchangesDeps, "otherObstacle">> & {
+type Deps = Required<Pick<ExchangesDeps, "otherRefusal">> & {
   config: Config;
   database: Database;
   nodeTables: NodeTables;
@@ -62,7 +62,7 @@ export function createBootAccess(deps: Deps) {
     directory,
     nodeTables,
     requireTls: config.requireTls,
-    otherObstacle: deps.otherObstacle,
+    otherRefusal: deps.otherRefusal,
   });
   return { credentials, addresses, access, exchanges };
 }

@@ -21,11 +21,11 @@ export function partitionErrors(
     const bytesOf = ({ size }: DiskUse): number =>
       takesRest(size) ? spare + neededBytes(size, usable) : (partitionBytes(size, usable) ?? 0);
     const small = uses.find((use) => bytesOf(use) < leastOf(use));
-    const fault =
+    const error =
       spare < 0 ? "do not fit" : small && `give a partition of less than ${leastOf(small) / 2 ** 20}MiB`;
-    if (fault === undefined) return [];
+    if (error === undefined) return [];
     const sizes = uses.map(({ size }) => size).join(" + ");
-    const message = `the sizes ${sizes} ${fault} on the disk ${name}, which has at most ${formatDiskSize(usable)} for partitions; change them, or set disks.${name}.size if the node gets a larger disk`;
+    const message = `the sizes ${sizes} ${error} on the disk ${name}, which has at most ${formatDiskSize(usable)} for partitions; change them, or set disks.${name}.size if the node gets a larger disk`;
     return [{ path: [...sized.path.slice(0, -1), "size"], message }];
   });
 }

@@ -10,7 +10,7 @@ export type ExchangesDeps = {
   nodeTables: NodeTables;
   requireTls: boolean;
   /** Returns a further reason against plain text, which the setting `allowPlainBoot` does not override. */
-  otherObstacle?: (node: ClusterNode) => string | undefined;
+  otherRefusal?: (node: ClusterNode) => string | undefined;
 };
 
 /**
@@ -36,10 +36,10 @@ export class Exchanges {
   }
 
   /** Returns why the node may not use plain text, or undefined if it may. */
-  plainObstacle(node: ClusterNode): string | undefined {
-    const { directory, requireTls, otherObstacle } = this.#deps;
+  plainTextRefusal(node: ClusterNode): string | undefined {
+    const { directory, requireTls, otherRefusal } = this.#deps;
     if (requireTls) return "requireTls is true in the head's configuration";
-    const other = otherObstacle?.(node);
+    const other = otherRefusal?.(node);
     if (other !== undefined || !this.hasUsedTls(node)) return other;
     return effectiveSettings(node, directory).allowPlainBoot === true
       ? undefined
@@ -47,8 +47,8 @@ export class Exchanges {
   }
 
   /** Returns why the node may not boot this image version, or undefined if it may. */
-  imageObstacle(node: ClusterNode, image: ImageVersion): string | undefined {
-    const obstacle = hasTlsInitrd(image) ? undefined : this.plainObstacle(node);
-    return obstacle && `image ${image.name}@${image.version} was built without TLS, but ${obstacle}`;
+  imageRefusal(node: ClusterNode, image: ImageVersion): string | undefined {
+    const refusal = hasTlsInitrd(image) ? undefined : this.plainTextRefusal(node);
+    return refusal && `image ${image.name}@${image.version} was built without TLS, but ${refusal}`;
   }
 }

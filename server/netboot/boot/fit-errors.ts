@@ -5,7 +5,7 @@ import type { Directory } from "../../state/model/directory.ts";
 import { cachedFind, type ImageCatalog } from "../../state/model/image.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
-import { architectureOfFirmware } from "./architecture-fault.ts";
+import { architectureOfFirmware } from "./architecture-problem.ts";
 import { planBoot } from "./boot-plan.ts";
 import { partitionErrors } from "./disk-fit.ts";
 import { rootError } from "./root-fit.ts";

@@ -5,7 +5,7 @@ import type { BootEvent } from "../../state/model/boot-event.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { hasFiles, identifiersOf, type OneTimeOrder } from "../../state/model/one-time-boot.ts";
-import { firmwareObstacle } from "../../state/model/program-format.ts";
+import { firmwareRefusal } from "../../state/model/program-format.ts";
 import type { OneTimeOrders } from "../../state/store/one-time-orders.ts";
 import { type BootAccess, type Caller, denialText } from "./access.ts";
 import type { BootQueue } from "./boot-queue.ts";
@@ -78,7 +78,7 @@ export class OneTimeBoots {
     order: OneTimeOrder,
     loader: { firmware: string | undefined; dialect: Dialect },
   ): string | undefined {
-    const error = this.#obstacle(node, order, loader);
+    const error = this.#refusal(node, order, loader);
     if (error === undefined) this.#attempts.set(order, (this.#attempts.get(order) ?? 0) + 1);
     else void this.#finish(node, order, { state: "failed", error });
     return error;
@@ -152,7 +152,7 @@ export class OneTimeBoots {
     await tracker.flush();
   }
 
-  #obstacle(
+  #refusal(
     node: ClusterNode,
     order: OneTimeOrder,
     { firmware, dialect }: { firmware: string | undefined; dialect: Dialect },
@@ -166,7 +166,7 @@ export class OneTimeBoots {
       const secureBoot = dialect === "grub" ? ", or Secure Boot rejected the program" : "";
       return `the loader could not load the files in ${maxAttempts} attempts${secureBoot}`;
     }
-    return firmwareObstacle(order, dialect === "pxelinux" ? "bios" : firmware, dialect === "grub");
+    return firmwareRefusal(order, dialect === "pxelinux" ? "bios" : firmware, dialect === "grub");
   }
 
   /** Never rejects. If the write fails, the node's next request for a script repeats it. */

@@ -48,7 +48,7 @@ export class Overlays {
     const { bootId, address, bearer } = caller;
     const image = scriptedImage(node);
     const isSplit = hasTlsInitrd(image);
-    if (!isSplit) access.refusePlain(node, { address }, "overlay", exchanges.plainObstacle(node));
+    if (!isSplit) access.refusePlain(node, { address }, "overlay", exchanges.plainTextRefusal(node));
     const isKexec =
       (isSplit && access.previousSystemRuns(node)) ||
       (bearer !== undefined && credentials.prove(node, bearer) === "credential");

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { loaderImage, type LoaderPlace, placesOfLoader, shim } from "../../state/model/arch.ts";
-import type { HeadFault } from "../../state/model/explanation.ts";
+import type { BootProblem } from "../../state/model/explanation.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { orUndefined } from "../../../common/errors.ts";
 
@@ -59,7 +59,10 @@ export class SignedLoaders {
  * Returns a problem if the shim that nodes of this image get has no certificate for the image's kernel. It is only a hint, because the
  * head cannot see whether a machine has Secure Boot on, or which keys its owner has enrolled.
  */
-export function secureBootFault(image: ImageVersion, loaderPlaces: readonly string[]): HeadFault | undefined {
+export function secureBootProblem(
+  image: ImageVersion,
+  loaderPlaces: readonly string[],
+): BootProblem | undefined {
   if (image.architecture !== "amd64") return undefined;
   const loaders = new SignedLoaders();
   const served = loaders.placesOf(shim.x64, loaderPlaces, image).map(pathOf).find(existsSync);

@@ -316,9 +316,9 @@ class Server {
       { device: config.interface, address, port: this.#ports.server },
       {
         onDatagram: (bytes) => this.#serveDatagram(bytes),
-        onSendFault: (fault) => {
+        onSendError: (error) => {
           this.#counters.add("send-failed");
-          log.warn({ error: fault.name, to: ipv4FromNumber(fault.address) }, "DHCP: cannot send a reply");
+          log.warn({ error: error.name, to: ipv4FromNumber(error.address) }, "DHCP: cannot send a reply");
         },
         onError: (error) => log.error({ err: error }, "DHCP socket error"),
       },

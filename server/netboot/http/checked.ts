@@ -6,9 +6,9 @@ import { plainMessages } from "../../base/lib/schema-messages.ts";
 export function checked<T>(schema: z.ZodType<T>, body: unknown): T {
   const result = schema.safeParse(body, plainMessages);
   if (result.success) return result.data;
-  const faults = result.error.issues.map((issue) => ({
+  const errors = result.error.issues.map((issue) => ({
     path: issue.path.length === 0 ? ["body"] : issue.path.map(String),
     message: issue.message,
   }));
-  throw new AppError("invalid", "the request is malformed", { faults: limitErrors(faults) });
+  throw new AppError("invalid", "the request is malformed", { errors: limitErrors(errors) });
 }

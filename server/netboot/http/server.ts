@@ -6,8 +6,8 @@ import { connect } from "node:net";
 import { dirname } from "node:path";
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
-import { obstaclesToSocket } from "../../state/store/head-areas.ts";
-import { refuseObstacles } from "../../base/os/ownership.ts";
+import { foreignFilesForSocket } from "../../state/store/head-areas.ts";
+import { refuseForeignFiles } from "../../base/os/ownership.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { type DeviceAddress, deviceTcpListener } from "../../base/net/device-socket.ts";
 
@@ -79,7 +79,7 @@ export function createBoundedServer(
       ? createServer(options, app)
       : createTlsServer({ ...options, ...tls, handshakeTimeout: limits.headersMs }, app);
   server.on("clientError", (error: NodeJS.ErrnoException, socket: Duplex) => {
-    const [status, text] = clientFaults[error.code ?? ""] ?? ["400 Bad Request", "malformed HTTP request"];
+    const [status, text] = clientErrors[error.code ?? ""] ?? ["400 Bad Request", "malformed HTTP request"];
     // A write waits for the end of the TLS handshake, so it would keep the connection of a silent client open forever.
     const awaitsHandshake = socket instanceof TLSSocket && socket.getPeerFinished() === undefined;
     if (error.code === "ECONNRESET" || !socket.writable || awaitsHandshake) {
@@ -92,7 +92,7 @@ export function createBoundedServer(
   return server;
 }
 
-const clientFaults: Readonly<Record<string, readonly [string, string]>> = {
+const clientErrors: Readonly<Record<string, readonly [string, string]>> = {
   HPE_HEADER_OVERFLOW: ["431 Request Header Fields Too Large", "the request headers exceed 16 KiB"],
   ERR_HTTP_REQUEST_TIMEOUT: ["408 Request Timeout", "timed out waiting for the complete request"],
 };
@@ -148,7 +148,7 @@ async function close(server: Server): Promise<void> {
 
 /** Removes the socket that a killed head left behind. @throws AppError if another head is listening on it */
 async function removeDeadSocket(path: string): Promise<void> {
-  refuseObstacles(obstaclesToSocket(path));
+  refuseForeignFiles(foreignFilesForSocket(path));
   const alive = await new Promise<boolean>((resolve) => {
     const probe = connect(path);
     probe.once("connect", () => {

@@ -54,9 +54,9 @@ export type ExportConfig = Pick<
 
 /** Returns the exports for a configuration. Throws if a directory is unsafe to export or its path is invalid. */
 export function exportsOf(config: ExportConfig): NfsExports {
-  const faults = exportErrors(config);
-  if (faults.length > 0) {
-    throw new AppError("invalid", "the configured directories cannot be exported over NFS", { faults });
+  const errors = exportErrors(config);
+  if (errors.length > 0) {
+    throw new AppError("invalid", "the configured directories cannot be exported over NFS", { errors });
   }
   const images: ExportedDirectory = { path: withoutSlash(config.imageStore), access: "ro", trustRoot: true };
   const shared: ExportedDirectory = {
@@ -96,27 +96,27 @@ export function withRoots(exports: NfsExports, roots: readonly string[]): NfsExp
 export function exportErrors(
   config: Pick<ExportConfig, "imageStore" | "sharedDirectory" | "stateDirectory">,
 ): ValidationError[] {
-  const faults: ValidationError[] = [];
+  const errors: ValidationError[] = [];
   for (const place of ["imageStore", "sharedDirectory"] as const) {
     const message = pathError(config[place]);
-    if (message !== undefined) faults.push({ path: [place], message });
+    if (message !== undefined) errors.push({ path: [place], message });
   }
   const { imageStore, sharedDirectory, stateDirectory } = config;
   if (pathsOverlap(imageStore, sharedDirectory)) {
-    faults.push({
+    errors.push({
       path: ["sharedDirectory"],
       message: `${sharedDirectory} and the image store ${imageStore} overlap, so nodes could write to images`,
     });
   }
   for (const place of ["imageStore", "sharedDirectory"] as const) {
     if (isWithin(config[place], stateDirectory)) {
-      faults.push({
+      errors.push({
         path: [place],
         message: `${config[place]} contains the state directory ${stateDirectory}, so nodes could read the secrets in it`,
       });
     }
   }
-  return faults;
+  return errors;
 }
 
 /** How a node mounts an image version's root directory (`ImageVersion.root`). */

@@ -319,10 +319,10 @@ function recorderProblem(recorder: Supervisor | undefined): string | undefined {
 export function availableExports(config: ExportConfig): { exports: NfsExports; problem: string | undefined } {
   const checked = (config.exports ?? []).map((entry) => ({
     entry,
-    obstacle: entry.source === undefined ? exportProblem(entry) : undefined,
+    problem: entry.source === undefined ? exportProblem(entry) : undefined,
   }));
-  const available = checked.flatMap(({ entry, obstacle }) => (obstacle === undefined ? [entry] : []));
-  const reasons = checked.flatMap(({ obstacle }) => obstacle?.message ?? []);
+  const available = checked.flatMap(({ entry, problem }) => (problem === undefined ? [entry] : []));
+  const reasons = checked.flatMap(({ problem }) => problem?.message ?? []);
   return {
     exports: exportsOf({ ...config, exports: available }),
     problem: reasons.length === 0 ? undefined : `not exported: ${reasons.join("; ")}`,

@@ -191,7 +191,7 @@ class Server {
     };
     return {
       onDatagram,
-      onSendFault: ({ name, address }) => onError(`cannot send to ${this.#numbers.format(address)}: ${name}`),
+      onSendError: ({ name, address }) => onError(`cannot send to ${this.#numbers.format(address)}: ${name}`),
       onError: (error) => onError(error.message),
     };
   }

@@ -28,10 +28,10 @@ function failover(before: BondReport | undefined, { name, active, failovers }: B
 
 function linkNews(before: BondReport | undefined, bond: BondReport): BondNews[] {
   const known = before === undefined ? [] : problemsOf(before);
-  const faults = problemsOf(bond);
-  if (faults.some((fault) => !known.includes(fault)))
+  const problems = problemsOf(bond);
+  if (problems.some((problem) => !known.includes(problem)))
     return [{ bond: bond.name, change: "degraded", message: bondTrouble(bond) ?? "" }];
-  if (known.length === 0 || faults.length > 0) return [];
+  if (known.length === 0 || problems.length > 0) return [];
   const message = before?.reason === undefined ? "all member NICs have link again" : "works again";
   return [{ bond: bond.name, change: "recovered", message }];
 }

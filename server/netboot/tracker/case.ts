@@ -2,7 +2,7 @@ import { formatRoundedDuration } from "../../../common/time.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import type { BootEvent } from "../../state/model/boot-event.ts";
 import type { Contact } from "../../state/model/contact.ts";
-import type { HeadFault } from "../../state/model/explanation.ts";
+import type { BootProblem } from "../../state/model/explanation.ts";
 import type { Facts } from "../../state/model/findings.ts";
 import type { JobRules } from "../../state/model/job-rules.ts";
 import type { NetworkEvidence } from "../../state/model/network-evidence.ts";
@@ -35,7 +35,7 @@ export type Case = Requests & {
   power?: WhyResponse["power"];
   network?: NetworkEvidence | undefined;
   /** The current problems on the head that would block this node's boot, the most likely cause first. */
-  bootProblems: readonly HeadFault[];
+  bootProblems: readonly BootProblem[];
   /** The machines that sent a boot request and are not in the inventory. */
   unknownMachines: readonly DiscoveredMachine[];
   /** Machines that may be this node, and that stalled before the head could identify them. */

@@ -17,7 +17,7 @@ export function diagnose(given: Case): WhyResponse {
   const { subject, phase, power, facts = [] } = given;
   const verdict = verdictOn(given);
   const { causes = [], findings = [], tryNext = [] } = verdict;
-  const faults = phase === "up" ? [] : given.bootProblems;
+  const problems = phase === "up" ? [] : given.bootProblems;
   const { stated, others } = statedCauses(causes);
   const incidents = facts.find((each) => each.incidents !== undefined)?.incidents;
   const remarks = facts.flatMap(({ remark }) => remark ?? []);
@@ -26,7 +26,7 @@ export function diagnose(given: Case): WhyResponse {
     ...others.map(({ certainty, text }) => (certainty === "known" ? text : `possibly ${text}`)),
     ...otherAddress(given),
     ...contactFindings(given, verdict),
-    ...faults.map(({ message }) => message),
+    ...problems.map(({ message }) => message),
     ...formerWait(given),
     ...facts.flatMap((each) => each.findings ?? []),
   ];
@@ -34,7 +34,7 @@ export function diagnose(given: Case): WhyResponse {
     ...causes.flatMap(({ remedy }) => remedy),
     ...(power === "off" ? [`provision power on ${subject}`] : []),
     ...tryNext,
-    ...faults.map(({ hint }) => hint),
+    ...problems.map(({ hint }) => hint),
     ...facts.flatMap((each) => each.tryNext ?? []),
   ];
   return {

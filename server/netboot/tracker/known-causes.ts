@@ -1,6 +1,6 @@
 // The causes for which the head has evidence of its own.
 import { addressInUse, type Contact } from "../../state/model/contact.ts";
-import type { HeadFault } from "../../state/model/explanation.ts";
+import type { BootProblem } from "../../state/model/explanation.ts";
 import { known, suspected } from "../../state/model/findings.ts";
 import type { BootEvent } from "../../state/model/boot-event.ts";
 import { type BootStep, stepIndex } from "../../state/model/phase.ts";
@@ -11,14 +11,14 @@ import type { Case } from "./case.ts";
 /** Returns what is known to keep a machine from getting past `step`. `events` are those of the attempt that reached it. */
 export function knownCauses(given: Case, step: BootStep, events: readonly BootEvent[]): Cause[] {
   return [
-    ...given.bootProblems.filter((fault) => blocks(fault, step)).map(headCause),
+    ...given.bootProblems.filter((problem) => blocks(problem, step)).map(headCause),
     ...otherServer(given, step, events),
     ...missingRoute(given, step),
     ...addressConflicts(given, step),
   ];
 }
 
-export function headCause({ message, hint }: HeadFault): Cause {
+export function headCause({ message, hint }: BootProblem): Cause {
   return known("head", message, hint);
 }
 
@@ -30,7 +30,7 @@ export function headLinkCauses({ bootProblems }: Case): Cause[] {
 }
 
 /** A problem of a later step does not explain why a machine has stopped before it. */
-function blocks({ stops, severity }: HeadFault, step: BootStep): boolean {
+function blocks({ stops, severity }: BootProblem, step: BootStep): boolean {
   if (severity === "notice") return false;
   if (stops === "offered") return true;
   if (stops === "root") return stepIndex(step) >= stepIndex("starting");
@@ -135,10 +135,10 @@ export function remedyOfDrop(contact: Contact | undefined): string | undefined {
 export function refusalCause(given: Case, { step, message }: { step: string; message: string }): Cause {
   const { bootProblems, contacts = [], events } = given;
   if (step !== "offered") {
-    const fault =
+    const problem =
       bootProblems.find(({ stops }) => stops === step) ??
       bootProblems.find(({ severity }) => severity !== "notice");
-    return known("refused", message, fault?.hint ?? "provision doctor");
+    return known("refused", message, problem?.hint ?? "provision doctor");
   }
   const offer = lastEventOf(events, "offered");
   const lacksLoader = offer?.kind === "offered" && offer.bootFile === undefined;

@@ -87,7 +87,7 @@ export class DnsServer {
           if (response instanceof Promise) void response.then((later) => udp.send(later, address, port));
           else if (response !== undefined) udp.send(response, address, port);
         },
-        onSendFault: () => this.#counters.add("send-failed"),
+        onSendError: () => this.#counters.add("send-failed"),
         onError: (error) => this.#options.log.error({ err: error }, "DNS socket error"),
       },
       { datagramBytes: maxQueryBytes, numbers },

@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import pLimit from "p-limit";
-import { refuseObstacles, surveyEntry } from "../../base/os/ownership.ts";
+import { refuseForeignFiles, surveyEntry } from "../../base/os/ownership.ts";
 import { accountsCache } from "../../state/store/head-files.ts";
 import { type Accounts, noAccounts } from "../../../common/accounts.ts";
 import type { Config } from "../../state/config/config.ts";
@@ -130,17 +130,16 @@ export class HeadAccounts {
     const { uidMin, uidMax } = this.#rule;
     const sources = [...this.#services.keys()].join(", ");
     const summary = `users: ${users.length}, groups: ${groups.length} (IDs ${uidMin}-${uidMax}, from ${sources})`;
-    const findings = this.#omissions.map((finding) => describeOmission(finding, maxNames.status));
+    const notes = this.#omissions.map((omission) => describeOmission(omission, maxNames.status));
     const { unsafeOwners } = this.#idRanges;
     if (unsafeOwners.length > 0)
-      findings.push(
+      notes.push(
         `subordinate IDs are not copied, because they include an account's ID: ${unsafeOwners.slice(0, maxNames.status).join(", ")}`,
       );
     const unchecked = this.#services.has("sss") ? this.#access.problem() : undefined;
-    if (unchecked !== undefined)
-      findings.push(`cannot check for expired and disabled accounts: ${unchecked}`);
+    if (unchecked !== undefined) notes.push(`cannot check for expired and disabled accounts: ${unchecked}`);
     return {
-      ...reportOf(summary, this.#problems(), findings),
+      ...reportOf(summary, this.#problems(), notes),
       counters: { users: users.length, groups: groups.length, changes: this.#revision },
     };
   }
@@ -248,13 +247,13 @@ export class HeadAccounts {
     this.#revision += 1;
   }
 
-  #setOmissions(findings: readonly Omission[]): void {
-    this.#omissions = findings;
+  #setOmissions(omissions: readonly Omission[]): void {
+    this.#omissions = omissions;
     // A name is not yet missing while a source has not been read.
     if (this.#loop === undefined || this.#sources().length < this.#services.size) return;
-    const lines = new Set(findings.map((finding) => describeOmission(finding, maxNames.log)));
-    for (const finding of lines.difference(this.#logged))
-      this.#log.warn({ finding }, "the nodes' accounts differ from the head's");
+    const lines = new Set(omissions.map((omission) => describeOmission(omission, maxNames.log)));
+    for (const line of lines.difference(this.#logged))
+      this.#log.warn({ finding: line }, "the nodes' accounts differ from the head's");
     this.#logged = lines;
   }
 
@@ -276,7 +275,7 @@ export class HeadAccounts {
     await pollSockets();
     const rows = [...this.#services].flatMap(([name, { accounts }]) => (accounts ? [[name, accounts]] : []));
     try {
-      refuseObstacles(surveyEntry(this.#cacheFile, accountsCache).foreign);
+      refuseForeignFiles(surveyEntry(this.#cacheFile, accountsCache).foreign);
       const write = (draft: string): Promise<void> => writeFile(draft, JSON.stringify(rows), { mode: 0o600 });
       await replaceWithAsync(this.#cacheFile, write, `${this.#cacheFile}.new`);
     } catch (error) {

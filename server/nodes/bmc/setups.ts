@@ -162,10 +162,10 @@ export class BmcSetups {
     if (this.#isDone(job)) return { state: "ready" };
     if (progress.error !== undefined) return { state: "failed", detail: progress.error };
     if (this.#isApplied(job)) return { state: "running", detail: "waiting for the BMC to accept a login" };
-    const obstacle = this.#deps.tasks.obstacle(node);
-    return obstacle === undefined
+    const refusal = this.#deps.tasks.refusal(node);
+    return refusal === undefined
       ? { state: "running", detail: "the node is setting up its BMC" }
-      : { state: "waiting", detail: obstacle };
+      : { state: "waiting", detail: refusal };
   }
 
   async #planAll(): Promise<void> {
@@ -214,7 +214,7 @@ export class BmcSetups {
     const { node, plan, machine, progress } = job;
     if (typeof plan === "string" || progress.attempts >= maxAttempts) return false;
     if (this.#isDone(job) || this.#isApplied(job)) return false;
-    return machine?.boot === this.#bootOf(node) && this.#deps.tasks.obstacle(node) === undefined;
+    return machine?.boot === this.#bootOf(node) && this.#deps.tasks.refusal(node) === undefined;
   }
 
   /** The node need not be up, and need not have confirmed anything: it may have lost its power just after it set the password. */

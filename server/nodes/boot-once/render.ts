@@ -42,10 +42,10 @@ export function compileOrder({ arguments: sources = [], answerFile }: OrderReque
   return (node, view, answerUrl) =>
     render(view, answerUrl).catch((error: unknown) => {
       if (!(error instanceof AppError)) throw error;
-      throw refusal(error.faults.map((fault) => ({ ...fault, message: `${fault.message} (${node})` })));
+      throw refusal(error.errors.map((each) => ({ ...each, message: `${each.message} (${node})` })));
     });
 }
 
-export function refusal(faults: readonly ValidationError[]): AppError {
-  return new AppError("invalid", "no one-time boot was ordered", { faults });
+export function refusal(errors: readonly ValidationError[]): AppError {
+  return new AppError("invalid", "no one-time boot was ordered", { errors });
 }

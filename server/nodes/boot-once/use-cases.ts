@@ -17,7 +17,7 @@ import {
   oneTimeBootResponse,
   type OneTimeOrder,
 } from "../../state/model/one-time-boot.ts";
-import { firmwareObstacle, type ProgramFormat, programFormat } from "../../state/model/program-format.ts";
+import { firmwareRefusal, type ProgramFormat, programFormat } from "../../state/model/program-format.ts";
 import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import type {
   OneTimeBootResponse,
@@ -136,8 +136,8 @@ export class BootOnceUseCases {
     if (nodes.length > limits.oneTimeNodes)
       throw new AppError("invalid", `the range ${exceedsLimit(limits.oneTimeNodes, "nodes")}`);
     const format = await this.#formatOf(request);
-    const faults = this.#nodeErrors(nodes, { kind, format });
-    if (faults.length > 0) throw refusal(faults);
+    const errors = this.#nodeErrors(nodes, { kind, format });
+    if (errors.length > 0) throw refusal(errors);
     const render = compileOrder(request);
     const common = {
       state: "pending",
@@ -182,7 +182,7 @@ export class BootOnceUseCases {
     const { tracker, wipeOrders, loaderFor } = this.#deps;
     const byReason = Map.groupBy(nodes, (node) =>
       wipeOrders.pending(node.id) === undefined
-        ? firmwareObstacle(
+        ? firmwareRefusal(
             program,
             tracker.bootFactsOf(node).firmware,
             /^(?:grub|shim)$/.test(loaderFor(node)),

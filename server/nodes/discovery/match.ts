@@ -44,7 +44,7 @@ export function matchMachines(facts: MatchFacts): { matches: Match[]; mismatches
     const macs = [...new Set(own.map(({ machine }) => machine.mac))];
     const rivals = (byMachine.get(claim.machine) ?? []).filter((other) => other.node !== node);
     const kind = kindOf(claim, facts);
-    const message = ambiguityOf(own, rivals) ?? obstacleOf(claim, kind, facts);
+    const message = ambiguityOf(own, rivals) ?? refusalOf(claim, kind, facts);
     if (message === undefined) matches.push({ ...claim, kind });
     else mismatches.push({ node, macs, message });
   }
@@ -145,7 +145,7 @@ function kindOf(
   return tracker.stateOf(node).phase === "new" && !exchanges.hasUsedTls(node) ? "first" : "again";
 }
 
-function obstacleOf(
+function refusalOf(
   { machine, node, rule }: Claim,
   kind: Match["kind"],
   { tracker, identities }: MatchFacts,

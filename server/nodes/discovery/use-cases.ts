@@ -162,10 +162,10 @@ export class DiscoveryUseCases {
       const former = [...node.macs, ...(serial === node.serial ? [] : [`serial number ${node.serial}`])];
       return matchLine(node.name, machine.mac, rule, kind === "replacement" ? former : []);
     });
-    const faults = await inSlices(validateChange({ ...noChange, updated }, view));
-    if (faults.length > 0)
+    const errors = await inSlices(validateChange({ ...noChange, updated }, view));
+    if (errors.length > 0)
       throw new AppError("conflict", "the matches would make the inventory invalid", {
-        faults: limitErrors(faults),
+        errors: limitErrors(errors),
       });
     if (author !== undefined && updated.length > 0) await inventory.commit({ updated }, lines, author);
     return { updated, lines };

@@ -90,7 +90,7 @@ function chosenDisks(known: readonly DiskContent[], wanted: readonly string[], n
   const isNamed = ({ name, serial, path }: DiskContent, word: string): boolean =>
     [name, serial, path, `/dev/${name}`].includes(word);
   const chosen = known.filter((disk) => wanted.length === 0 || wanted.some((word) => isNamed(disk, word)));
-  const faults = [
+  const errors = [
     ...wanted
       .filter((word) => !chosen.some((disk) => isNamed(disk, word)))
       .map((word) => ({ path: ["disks"], message: `${node} has no disk ${word}` })),
@@ -103,7 +103,7 @@ function chosenDisks(known: readonly DiskContent[], wanted: readonly string[], n
           "has neither a serial number nor a /dev/disk/by-path name, so it cannot be identified reliably after a reboot",
       })),
   ];
-  if (faults.length > 0) throw new AppError("invalid", "no disk wipe was scheduled", { faults });
+  if (errors.length > 0) throw new AppError("invalid", "no disk wipe was scheduled", { errors });
   return chosen;
 }
 

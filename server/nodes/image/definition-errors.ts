@@ -20,11 +20,11 @@ export function definitionErrors(definitions: string, name: string): ValidationE
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
     const inSite = (text: string): string => text.replaceAll(`${dirname(definitions)}/`, "");
-    if (error.faults.length === 0) return [{ source, path: [], message: inSite(error.message) }];
-    return error.faults.map((fault) => ({
-      source: inSite(errorLocation(fault)),
+    if (error.errors.length === 0) return [{ source, path: [], message: inSite(error.message) }];
+    return error.errors.map((each) => ({
+      source: inSite(errorLocation(each)),
       path: [],
-      message: inSite(fault.message),
+      message: inSite(each.message),
     }));
   }
 }

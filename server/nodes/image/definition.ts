@@ -151,7 +151,7 @@ export function parseDefinitionWith<Value>(
   warn: Warn,
 ): Value {
   const yaml = parsePlacedYaml(text, file, { schema: shape });
-  if (yaml.faults.length > 0) throw invalid(file, yaml.faults);
+  if (yaml.errors.length > 0) throw invalid(file, yaml.errors);
   for (const comma of yaml.unclear) warn?.(formatError(comma));
   const result = shape.safeParse(yaml.value ?? {}, plainMessages);
   if (result.success) return result.data;
@@ -160,7 +160,7 @@ export function parseDefinitionWith<Value>(
     Object.hasOwn(Object(yaml.value) as object, keys[0] ?? "")
       ? `${file}:${yaml.positionOf(keys.map(String)).line}`
       : file;
-  const faults = result.error.issues.flatMap((issue) => {
+  const errors = result.error.issues.flatMap((issue) => {
     // One issue may stand for several unknown keys.
     const paths =
       issue.code === "unrecognized_keys" ? issue.keys.map((key) => [...issue.path, key]) : [issue.path];
@@ -169,11 +169,11 @@ export function parseDefinitionWith<Value>(
       message: issue.code === "unrecognized_keys" ? "unknown key" : issue.message,
     }));
   });
-  throw invalid(file, faults);
+  throw invalid(file, errors);
 }
 
-function invalid(file: string, faults: readonly ValidationError[]): AppError {
-  return new AppError("invalid", `${file} is not a valid image definition`, { faults });
+function invalid(file: string, errors: readonly ValidationError[]): AppError {
+  return new AppError("invalid", `${file} is not a valid image definition`, { errors });
 }
 
 /** `packages[3]`, `dracut.modules` */

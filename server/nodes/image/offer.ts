@@ -5,7 +5,7 @@ import { json } from "node:stream/consumers";
 import { AppError, type ErrorCode, messageOf } from "../../base/lib/errors.ts";
 import { type BuiltVersion, offerPath } from "../../state/model/built-version.ts";
 import { type ImageVersion, referenceOf } from "../../state/model/image.ts";
-import type { ProblemDetails } from "../../state/model/responses/problems.ts";
+import type { ProblemDetails } from "../../state/model/responses/errors.ts";
 import { pause } from "../../base/os/timers.ts";
 import type { BuildProgress } from "./progress.ts";
 import { removeVersions } from "./removal.ts";

@@ -35,36 +35,36 @@ export function updateStatus(
   const { packagesAtMs } = ancestryOf(image, context.catalog);
   // Slurm's controller does not run Node.js.
   const hasNodes = usersText({ ...users, slurm: false }).length > 0;
-  const findings = findingsOf(image, context).filter(({ reason }) => hasNodes || reason !== "old-nodejs");
-  if (findings.length === 0) return { packagesAtMs };
+  const reasons = updateReasonsOf(image, context).filter(({ reason }) => hasNodes || reason !== "old-nodejs");
+  if (reasons.length === 0) return { packagesAtMs };
   return {
     packagesAtMs,
     outdated: {
-      reasons: findings.map(({ reason }) => reason),
-      message: `image ${referenceOf(image)} is in use, but ${findings.map(({ text }) => text).join(", and ")}`,
+      reasons: reasons.map(({ reason }) => reason),
+      message: `image ${referenceOf(image)} is in use, but ${reasons.map(({ text }) => text).join(", and ")}`,
       hint: nextStep(image, users, context),
     },
   };
 }
 
-function findingsOf(image: ImageVersion, { catalog, nowMs, maxAgeDays }: Context): UpdateReason[] {
-  const findings: UpdateReason[] = [];
+function updateReasonsOf(image: ImageVersion, { catalog, nowMs, maxAgeDays }: Context): UpdateReason[] {
+  const reasons: UpdateReason[] = [];
   const days = Math.floor((nowMs - ancestryOf(image, catalog).packagesAtMs) / dayMs);
   if (maxAgeDays > 0 && days > maxAgeDays)
-    findings.push({ reason: "old", text: `its packages are ${days} days old` });
+    reasons.push({ reason: "old", text: `its packages are ${days} days old` });
   const newer = newerBase(image, catalog, []);
   if (newer !== undefined)
-    findings.push({
+    reasons.push({
       reason: "behind-base",
       text: `it is behind its base, which is now ${referenceOf(newer)}`,
     });
   const node = manifestOf(image)?.node;
   if (node !== undefined && isOldNode(node))
-    findings.push({
+    reasons.push({
       reason: "old-nodejs",
       text: `its agent runs as root on Node.js ${node.version} instead of v${pinnedVersion}`,
     });
-  return findings;
+  return reasons;
 }
 
 /** Returns the version that has replaced the image's base, or a base of that base. */
@@ -108,7 +108,7 @@ function nextStep(image: ImageVersion, users: ImageUsers, context: Context): str
   const fresh = context.catalog
     .list()
     .filter((each) => each.name === name && each.architecture === architecture && each.tags.length > 0)
-    .find((each) => findingsOf(each, context).length === 0);
+    .find((each) => updateReasonsOf(each, context).length === 0);
   if (!isSelected && (fresh?.current === true || !image.current)) return "provision slurm upgrade";
   if (fresh === undefined) return buildStep(image);
   if (tags.length === 0)

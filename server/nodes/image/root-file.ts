@@ -59,10 +59,10 @@ export async function createRootFile(
     await repackSquashfs(job, earlier, fileDigests);
   else await packSquashfs(job);
   const initrdFeatures = tree.text(initrdFeaturesPlace).split("\n").filter(Boolean);
-  const obstacle = verityProblem(tree, kernel, initrdFeatures);
-  if (obstacle !== undefined)
-    log.warn({}, `${obstacle}, so nodes mount the image's directory, and a root in RAM is not verified`);
-  const verity = obstacle === undefined ? { verity: await appendHashTree(file, signal) } : {};
+  const problem = verityProblem(tree, kernel, initrdFeatures);
+  if (problem !== undefined)
+    log.warn({}, `${problem}, so nodes mount the image's directory, and a root in RAM is not verified`);
+  const verity = problem === undefined ? { verity: await appendHashTree(file, signal) } : {};
   return { ...verity, initrdFeatures, squashfsBytes: statSync(file).size };
 }
 

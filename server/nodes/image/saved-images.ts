@@ -100,8 +100,8 @@ export function selectImage(saved: SavedImages, wanted: WantedImage): SavedImage
     isAmbiguous ||= first !== undefined;
   }
   const tags = pathsText(all.map(({ names, index }) => names[0] ?? `@${index}`)) || "none";
-  const problem = isAmbiguous ? "has several images that match" : `has no tag ${tag}`;
-  throw new AppError("not-found", `${origin} ${problem}; its tags: ${tags}`, {
+  const error = isAmbiguous ? "has several images that match" : `has no tag ${tag}`;
+  throw new AppError("not-found", `${origin} ${error}; its tags: ${tags}`, {
     hint: "select one with oci:DIRECTORY:TAG, oci-archive:FILE:TAG or docker-archive:FILE:TAG",
   });
 }

@@ -5,7 +5,7 @@ import { isVersionName } from "../../state/model/image-reference.ts";
 import { orUndefined } from "../../base/lib/errors.ts";
 import { listOrEmpty } from "../../base/os/files.ts";
 import { everything, type OwnName } from "../../base/lib/own-names.ts";
-import { type Area, hasRecord, obstaclesIn } from "../../base/os/ownership.ts";
+import { type Area, hasRecord, foreignFilesIn } from "../../base/os/ownership.ts";
 
 const version = String.raw`\d{8}-[0-9a-f]{8}(?:\.\d+)?`;
 
@@ -60,7 +60,7 @@ export function imageArea(path: string): Area {
 
 /** Returns the foreign files that a build would replace. A full disk leaves a log without its header, so one without data does not count. */
 export function foreignFilesForImage(path: string): string[] {
-  return obstaclesIn(imageArea(path)).filter((each) => {
+  return foreignFilesIn(imageArea(path)).filter((each) => {
     const status = orUndefined(() => statSync(each));
     return !(status?.size === 0 && (status.isFile() || status.isCharacterDevice()));
   });

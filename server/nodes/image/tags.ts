@@ -1,7 +1,7 @@
 import { appendFileSync, existsSync, readFileSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { z } from "zod";
-import { refuseObstacles } from "../../base/os/ownership.ts";
+import { refuseForeignFiles } from "../../base/os/ownership.ts";
 import { parseJson } from "../../../common/parse-json.ts";
 import { AppError, errnoOf, messageOf, orUndefined } from "../../base/lib/errors.ts";
 import { newerFormatError } from "../../base/lib/newer-format.ts";
@@ -84,7 +84,7 @@ function moveLink(store: string, name: string, move: TagMove & { version: string
   const now = taggedVersion(store, name, move.tag);
   if (now === move.version) return;
   const link = path.join(directory, move.tag);
-  if (existsSync(link) && !isVersionName(path.basename(now ?? ""))) refuseObstacles([link]);
+  if (existsSync(link) && !isVersionName(path.basename(now ?? ""))) refuseForeignFiles([link]);
   try {
     // A link that is older than the history, or that another hand has moved.
     const recorded = readHistory(store, name).findLast(({ tag }) => tag === move.tag)?.version;

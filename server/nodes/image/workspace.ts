@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import path from "node:path";
 import { mountPoints, withRealParent } from "../../base/os/mounts.ts";
-import { refuseObstacles, writeRecord } from "../../base/os/ownership.ts";
+import { refuseForeignFiles, writeRecord } from "../../base/os/ownership.ts";
 import { foreignFilesForImage, workspacesIn } from "./store-areas.ts";
 import { removeTree } from "../../../common/remove-tree.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
@@ -32,7 +32,7 @@ export async function openWorkspace(
 ): Promise<string> {
   await checkOffer(store);
   makeStore(store, name);
-  refuseObstacles(foreignFilesForImage(path.join(store, name)));
+  refuseForeignFiles(foreignFilesForImage(path.join(store, name)));
   for (const entry of workspacesIn(store)) {
     if (partOf !== undefined && entry === path.basename(partOf)) continue;
     const builder = livingBuilder(entry);

@@ -1,13 +1,18 @@
-import { architectureFault } from "../../netboot/boot/architecture-fault.ts";
+import { architectureProblem } from "../../netboot/boot/architecture-problem.ts";
 import type { BootPlan } from "../../netboot/boot/boot-plan.ts";
 import type { Exchanges } from "../../netboot/boot/exchanges.ts";
-import { imageFaults, loaderFaults, loaderFilesOf, rebuildCommand } from "../../netboot/boot/head-faults.ts";
+import {
+  imageProblems,
+  loaderProblems,
+  loaderFilesOf,
+  rebuildCommand,
+} from "../../netboot/boot/boot-problems.ts";
 import { loaderDirectories } from "../../netboot/boot/loader-directories.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { Config } from "../../state/config/config.ts";
 import { isIpxeFile } from "../../state/model/arch.ts";
 import type { Directory } from "../../state/model/directory.ts";
-import type { HeadFault } from "../../state/model/explanation.ts";
+import type { BootProblem } from "../../state/model/explanation.ts";
 import type { ImageCatalog } from "../../state/model/image.ts";
 import { inherited } from "../../state/model/inherited.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
@@ -27,35 +32,35 @@ const usualFirmware = { amd64: ["bios", "uefi-x64"], arm64: ["uefi-arm64"] } as 
 /** Checks that the head has the files that nodes boot. It looks at each file only once, so create one for each search. */
 export class BootFileCheck {
   readonly #deps: FileCheckDeps;
-  readonly #results = new Map<string, HeadFault[]>();
+  readonly #results = new Map<string, BootProblem[]>();
 
   constructor(deps: FileCheckDeps) {
     this.#deps = deps;
   }
 
-  problemsOf(node: ClusterNode, plan: BootPlan): HeadFault[] {
+  problemsOf(node: ClusterNode, plan: BootPlan): BootProblem[] {
     return [...this.#ofImage(node, plan), ...this.#ofLoader(node, plan)];
   }
 
-  #ofImage(node: ClusterNode, plan: BootPlan): HeadFault[] {
+  #ofImage(node: ClusterNode, plan: BootPlan): BootProblem[] {
     const { tracker, exchanges, catalog } = this.#deps;
     const { image, reference, root, architecture } = plan;
-    const mismatch = architectureFault(node, plan, tracker.bootFactsOf(node).firmware);
-    const refusal = image && mismatch === undefined ? exchanges.imageObstacle(node, image) : undefined;
+    const mismatch = architectureProblem(node, plan, tracker.bootFactsOf(node).firmware);
+    const refusal = image && mismatch === undefined ? exchanges.imageRefusal(node, image) : undefined;
     if (image !== undefined && refusal !== undefined)
       return [{ stops: "script", message: refusal, hint: rebuildCommand(image) }];
     const key = `image ${reference} ${image?.root} ${root} ${architecture} ${mismatch === undefined}`;
     const ofFiles = this.#once(key, () => {
       // The damaged version of another architecture does not concern this machine.
       const damaged = image && mismatch === undefined ? undefined : findUnreadable(catalog, reference);
-      const ofManifest: HeadFault[] =
+      const ofManifest: BootProblem[] =
         damaged === undefined ? [] : [{ stops: "script", message: damaged.message, hint: damaged.hint }];
-      return [...ofManifest, ...imageFaults(plan)];
+      return [...ofManifest, ...imageProblems(plan)];
     });
     return mismatch === undefined ? ofFiles : [mismatch, ...ofFiles];
   }
 
-  #ofLoader(node: ClusterNode, { image }: BootPlan): HeadFault[] {
+  #ofLoader(node: ClusterNode, { image }: BootPlan): BootProblem[] {
     const { config, directory, catalog, tracker } = this.#deps;
     if (image === undefined || tracker.hasIpxeInRom(node)) return [];
     const { firmware } = tracker.bootFactsOf(node);
@@ -64,17 +69,23 @@ export class BootFileCheck {
       const types = firmware === undefined ? usualFirmware[image.architecture] : [firmware];
       const files = new Set(types.flatMap((type) => loaderFilesOf(type, kind)));
       return [...files].flatMap((file) => {
-        const faults = loaderFaults([file], (name) => loaderDirectories(config, catalog, name), image.root);
+        const problems = loaderProblems(
+          [file],
+          (name) => loaderDirectories(config, catalog, name),
+          image.root,
+        );
         // A machine of unknown type may not need the default loader. One that the administrator has chosen is meant for it.
         const mayBeUnused = firmware === undefined && isIpxeFile(file);
-        return mayBeUnused ? faults.map((fault) => ({ ...fault, severity: "notice" as const })) : faults;
+        return mayBeUnused
+          ? problems.map((problem) => ({ ...problem, severity: "notice" as const }))
+          : problems;
       });
     });
   }
 
-  #once(key: string, check: () => HeadFault[]): HeadFault[] {
-    const faults = this.#results.get(key) ?? check();
-    this.#results.set(key, faults);
-    return faults;
+  #once(key: string, check: () => BootProblem[]): BootProblem[] {
+    const problems = this.#results.get(key) ?? check();
+    this.#results.set(key, problems);
+    return problems;
   }
 }

@@ -4,7 +4,7 @@ import { reconcile } from "../../base/lib/reconcile.ts";
 import { mapInSlices } from "../../base/lib/steps.ts";
 import type { BootPlans } from "../../netboot/boot/boot-plans.ts";
 import type { OneTimeBoots } from "../../netboot/boot/one-time-boots.ts";
-import type { HeadFault } from "../../state/model/explanation.ts";
+import type { BootProblem } from "../../state/model/explanation.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { bootsLocally } from "../../state/model/settings/local-boot.ts";
@@ -14,7 +14,7 @@ import type { NodeFiles } from "./node-files.ts";
 type Deps = FileCheckDeps & { nodeFiles: NodeFiles; bootPlans: BootPlans; oneTimeBoots: OneTimeBoots };
 
 /** Explains why a boot would fail. `message` can quote a template, so only `summary` may be shown to every role. */
-export type NextBootProblem = HeadFault & { summary: string };
+export type NextBootProblem = BootProblem & { summary: string };
 
 /** The keys are node IDs. */
 export type NextBootProblems = ReadonlyMap<number, NextBootProblem>;
@@ -59,12 +59,12 @@ export class NextBoots {
       if (oneTimeBoots.pending(node) !== undefined) return;
       // Nodes are often added before their image is built, so the choice of image matters only for a node that runs one.
       const runsImage = tracker.stateOf(node).phase === "up" && tracker.bootFactsOf(node).image !== undefined;
-      const obstacle = problemsOf(node).find(
+      const problem = problemsOf(node).find(
         ({ stops, severity }) => severity !== "notice" && (runsImage || stops !== "script"),
       );
-      if (obstacle === undefined) return;
-      found.set(node.id, obstacle);
-      this.#known.set(node.id, obstacle);
+      if (problem === undefined) return;
+      found.set(node.id, problem);
+      this.#known.set(node.id, problem);
     });
     return found;
   }
@@ -92,7 +92,7 @@ export class NextBoots {
     if (first === undefined) return;
     const rest = others.length === 0 ? "" : `; the other nodes can be rebooted as '${namesOf(others)}'`;
     throw new AppError("conflict", `${first.path[0]} could not boot: ${first.message}`, {
-      faults: limitErrors(more),
+      errors: limitErrors(more),
       hint: `provision why ${broken[0]?.name} shows the cause${rest}`,
       reason: { code: "cannot-boot" },
     });
@@ -106,7 +106,7 @@ export class NextBoots {
       if (bootsLocally(node, this.#deps.directory)) return [];
       const ofFiles = files
         .problemsOf(node, planOf(node))
-        .map((fault) => ({ ...fault, summary: fault.message }));
+        .map((problem) => ({ ...problem, summary: problem.message }));
       return [...ofFiles, overlayProblem(node) ?? []].flat();
     };
   }
@@ -126,10 +126,10 @@ function renderProblem({ name }: ClusterNode, render: () => void): NextBootProbl
       stops: "overlay",
       hint: `provision render ${name}    (shows whether the error is corrected)`,
     } as const;
-    const [fault] = error instanceof AppError ? error.faults : [];
-    if (fault === undefined) return { ...common, summary: messageOf(error), message: messageOf(error) };
+    const [first] = error instanceof AppError ? error.errors : [];
+    if (first === undefined) return { ...common, summary: messageOf(error), message: messageOf(error) };
     const summary =
-      fault.source === undefined ? messageOf(error) : `${fault.source}: the template has an error`;
-    return { ...common, summary, message: formatError(fault) };
+      first.source === undefined ? messageOf(error) : `${first.source}: the template has an error`;
+    return { ...common, summary, message: formatError(first) };
   }
 }

@@ -88,17 +88,17 @@ function withoutSecrets(node: ClusterNode, programs: NodePrograms): OverlayIdent
   };
 }
 
-/** What runs on nodes, and on the head. `native`: the file of mexec here; `fault`: why there is none. */
-export type Programs = NodePrograms & Bundles & { native?: string; fault?: string };
+/** What runs on nodes, and on the head. `native`: the file of mexec here; `error`: why there is none. */
+export type Programs = NodePrograms & Bundles & { native?: string; error?: string };
 
 export async function makePrograms(stateDirectory: string): Promise<Programs> {
-  const compile = async (): Promise<Pick<Programs, "native" | "mexec" | "fault">> => {
+  const compile = async (): Promise<Pick<Programs, "native" | "mexec" | "error">> => {
     try {
       const native = await nativeProgram(join(stateDirectory, "native"));
       return { native, mexec: await readFile(native) };
     } catch (error) {
       if (!(error instanceof AppError)) throw error;
-      return { fault: `${error.message}${error.hint === undefined ? "" : `; ${error.hint}`}` };
+      return { error: `${error.message}${error.hint === undefined ? "" : `; ${error.hint}`}` };
     }
   };
   const [bundles, native] = await Promise.all([bundlePrograms(), compile()]);
@@ -294,7 +294,7 @@ export class NodeFiles {
 
   /** In a large inventory, caches the files that list all nodes without holding up the event loop. Returns the node's view. */
   async #prepareCommon(input: OverlayInput): Promise<NodeView> {
-    const view = nodeView(input, this.#common.faults(input.nodes));
+    const view = nodeView(input, this.#common.errors(input.nodes));
     if (input.nodes.length <= nodesAtOnce) return view;
     await pollSockets();
     await inSlices(listedNodes(input.nodes, input.head.name, input.directory));
@@ -341,7 +341,7 @@ export class NodeFiles {
   }
 
   /** Renders the nodes of a proposed inventory, and returns each error once, with all nodes that have it. Packets are answered meanwhile. */
-  async faults(nodes: readonly ClusterNode[], directory: Directory): Promise<readonly ValidationError[]> {
+  async errors(nodes: readonly ClusterNode[], directory: Directory): Promise<readonly ValidationError[]> {
     const sampled = this.#ownOf(directory)?.sampled();
     /** The errors of the current node's templates. Finding the files that they belong to then renders nothing again. */
     const errors = new Map<string, unknown>();
@@ -360,24 +360,24 @@ export class NodeFiles {
       common: new ClusterFiles(),
       sound: new Set(),
     };
-    const found = new Map<string, { fault: ValidationError; nodes: string[] }>();
+    const found = new Map<string, { error: ValidationError; nodes: string[] }>();
     const take = (node: ClusterNode): void => {
       // Reaching a limit takes about a second, so the first node that does ends the check.
       if (errors.values().some(exceedsBudget)) return;
       errors.clear();
-      for (const fault of this.#errorsOf(node, directory, validation)) {
+      for (const error of this.#errorsOf(node, directory, validation)) {
         // Nodes with the same error share one entry.
-        const key = similarityKey(fault);
+        const key = similarityKey(error);
         const known = found.get(key);
-        if (known === undefined) found.set(key, { fault, nodes: [node.name] });
+        if (known === undefined) found.set(key, { error, nodes: [node.name] });
         else known.nodes.push(node.name);
       }
     };
     if (nodes.length > 0) await this.#prepareLists(directory);
     await inSlices(mapInSteps(nodes, take));
-    return [...found.values()].map(({ fault, nodes: names }) => ({
-      ...fault,
-      message: `${fault.message} (${namesText(names)})`,
+    return [...found.values()].map(({ error, nodes: names }) => ({
+      ...error,
+      message: `${error.message} (${namesText(names)})`,
     }));
   }
 
@@ -442,15 +442,15 @@ export class NodeFiles {
       return [];
     } catch (error) {
       if (!(error instanceof AppError)) throw error;
-      const own = ownFileErrors(input.settings, nodeView(input, common.faults(input.nodes)), ownTemplates);
+      const own = ownFileErrors(input.settings, nodeView(input, common.errors(input.nodes)), ownTemplates);
       if (own.length === 0)
         return errorMessages(error).map((message) => ({
           path: ["node", node.name],
           message,
         }));
-      return own.flatMap(({ path, faults }) => {
+      return own.flatMap(({ path, errors }) => {
         const { kind, name } = ownerOf(node, ["files", path], directory);
-        return faults.map((error) => ({
+        return errors.map((error) => ({
           path: [kind, name, "settings", "files", path],
           message: formatError(error),
         }));
@@ -535,8 +535,8 @@ function exceedsBudget(error: unknown): boolean {
   return error instanceof AppError && error.cause instanceof BudgetError;
 }
 
-function errorMessages({ message, faults }: AppError): string[] {
-  return faults.length === 0 ? [message] : faults.map(formatError);
+function errorMessages({ message, errors }: AppError): string[] {
+  return errors.length === 0 ? [message] : errors.map(formatError);
 }
 
 /** Returns the node or group that sets a setting. For a file, that is the one that names its template. */

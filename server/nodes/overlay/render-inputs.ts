@@ -65,7 +65,7 @@ export class RenderInputs {
     } catch (error) {
       // The message alone is the same for every error in one template.
       return error instanceof AppError
-        ? [error.message, ...error.faults.map(formatError)].join()
+        ? [error.message, ...error.errors.map(formatError)].join()
         : messageOf(error);
     }
   }

@@ -88,13 +88,13 @@ export class PowerUseCases {
   async change(request: PowerRequest, by: string, signal?: AbortSignal): Promise<PowerResponse> {
     if (!startsMachine(request.action) && request.networkBoot === true) {
       throw new AppError("invalid", "a network boot cannot be combined with powering off", {
-        faults: [{ path: ["networkBoot"], message: "only for the actions on, cycle and reset" }],
+        errors: [{ path: ["networkBoot"], message: "only for the actions on, cycle and reset" }],
       });
     }
     const { dryRun = false, staggerSeconds = 0 } = request;
     if (!(staggerSeconds >= 0 && staggerSeconds <= limits.staggerSeconds)) {
       throw new AppError("invalid", "the time between two nodes is not valid", {
-        faults: [
+        errors: [
           {
             path: ["staggerSeconds"],
             message: `expected a number of seconds from 0 to ${limits.staggerSeconds}`,

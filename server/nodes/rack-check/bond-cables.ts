@@ -30,7 +30,7 @@ export async function checkBondCables(
   const token = randomBytes(16).toString("hex");
   const test = async ({ node, bonds }: Subject): Promise<void> => {
     const task: CablesTask = { kind: "cables", token, bonds };
-    const error = tasks.obstacle(node);
+    const error = tasks.refusal(node);
     record({ node, bonds }, error === undefined ? await tasks.run(node, task, signal) : { error }, results);
   };
   const subjects = all.filter(({ bonds }) => bonds.length > 0);

@@ -164,7 +164,7 @@ export class RackCheckUseCases {
     const idle = kind.machines.flatMap(({ node }) => {
       const isBusy = (tracker.reportOf(node)?.load.cpuBusy ?? 0) > busyShare;
       const reason = isWanted
-        ? (tasks.obstacle(node) ?? (isBusy ? "the node is busy" : undefined))
+        ? (tasks.refusal(node) ?? (isBusy ? "the node is busy" : undefined))
         : "the speed tests were turned off";
       if (reason !== undefined) results.skips(node, speedChecks, reason);
       return reason === undefined ? [node] : [];

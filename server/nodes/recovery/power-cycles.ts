@@ -39,7 +39,7 @@ export type PowerCyclesDeps = ResetsDeps & {
   /** Returns the IDs of those nodes that respond on the network. */
   responding: (nodes: readonly ClusterNode[]) => Promise<ReadonlySet<number>>;
   /** Returns why Slurm's state of the node forbids a power request. */
-  slurmObstacle: (node: ClusterNode) => Promise<string | undefined>;
+  slurmRefusal: (node: ClusterNode) => Promise<string | undefined>;
   readPower: (node: ClusterNode, signal: AbortSignal) => Promise<PowerResult | undefined>;
   switchPower: (
     node: ClusterNode,
@@ -272,9 +272,9 @@ export class PowerCycles {
   }
 
   async #recover(watch: Watch, signal: AbortSignal): Promise<void> {
-    const { history, slurmObstacle, readPower, headProblem } = this.#deps;
+    const { history, slurmRefusal, readPower, headProblem } = this.#deps;
     const { node } = watch;
-    const reason = await slurmObstacle(node);
+    const reason = await slurmRefusal(node);
     if (reason !== undefined) return this.#refuse(watch, { kind: "leave", reason });
     // The machine may have been switched off or reset again since its BMC was read.
     const leastAgoMs = history.policyOf(node).bootMs / 2;

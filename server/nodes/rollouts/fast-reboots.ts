@@ -49,14 +49,14 @@ export class FastRebootUseCases {
   }
 
   /** Responds to an agent that is ready to reboot. The caller has checked its credential and its address. */
-  async nextBoot(node: ClusterNode, { architecture, obstacle }: NextBootRequest): Promise<NextBoot> {
+  async nextBoot(node: ClusterNode, { architecture, obstacle: refusal }: NextBootRequest): Promise<NextBoot> {
     const { jobRules, tracker, bootScripts } = this.#deps;
     const order = jobRules.of(node.id).rebooting;
     if (order === undefined) return { kind: "later" };
     const subject = tracker.subjectOf(node);
     if (order.fast !== true || order.fallback !== undefined || subject === undefined)
       return { kind: "firmware" };
-    const reason = obstacle ?? this.#refusalOf(node, order);
+    const reason = refusal ?? this.#refusalOf(node, order);
     const boot = reason === undefined ? bootScripts.beginKexec(node, subject.mac, architecture) : undefined;
     if (boot === undefined || boot.kind === "refused") {
       await this.#fallBack(node, reason ?? boot?.reason ?? "");

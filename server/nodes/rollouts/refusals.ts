@@ -31,8 +31,8 @@ export async function refusalInWave(
   });
   const problems = await nextBoots.freshProblems(waiting);
   for (const { id, name } of waiting) {
-    const obstacle = problems.get(id);
-    if (obstacle !== undefined) return { node: name, reason: bootProblemText(obstacle), cannotBoot: true };
+    const problem = problems.get(id);
+    if (problem !== undefined) return { node: name, reason: bootProblemText(problem), cannotBoot: true };
   }
   const couldReturn = (node: ClusterNode): boolean =>
     tracker.stateOf(node).phase === "up" && jobRules.of(node.id).drained === undefined;

@@ -59,7 +59,7 @@ export class NodeSurvey {
   readiness(subject: Subject): Promise<Survey> {
     return this.#survey(subject, async (node, isTarget) => {
       const report = this.#deps.tracker.reportOf(node);
-      return this.#absence(node) ?? (report && this.#obstacle(subject.secret, report, isTarget));
+      return this.#absence(node) ?? (report && this.#problemOf(subject.secret, report, isTarget));
     });
   }
 
@@ -70,10 +70,10 @@ export class NodeSurvey {
       if (absence !== undefined && absence !== causes.lost) return absence;
       const report = this.#deps.tracker.reportOf(node);
       if (report === undefined) return absence ?? causes.pending;
-      const obstacle = this.#obstacle(subject.secret, report, isTarget);
-      const canConfirm = isOffered && (obstacle === undefined || report.secrets !== undefined);
+      const problem = this.#problemOf(subject.secret, report, isTarget);
+      const canConfirm = isOffered && (problem === undefined || report.secrets !== undefined);
       if (canConfirm && (await this.#isCurrent(subject.secret, node, report))) return undefined;
-      return absence ?? obstacle ?? causes.pending;
+      return absence ?? problem ?? causes.pending;
     });
   }
 
@@ -104,7 +104,7 @@ export class NodeSurvey {
   }
 
   /** Returns why a running node cannot take or confirm a secret. `isTarget` is true if its own host key is replaced. */
-  #obstacle(secret: RotatedSecret, { secrets, updates }: NodeReport, isTarget: boolean): Cause | undefined {
+  #problemOf(secret: RotatedSecret, { secrets, updates }: NodeReport, isTarget: boolean): Cause | undefined {
     if (secret === "gossip-key") return secrets === undefined ? causes.unconfirmed : undefined;
     if (secret === "authority") return secrets === undefined ? causes.earlierAgent : undefined;
     if (!this.#deps.config.liveUpdates) return causes.noLiveUpdates;

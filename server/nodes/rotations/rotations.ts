@@ -56,7 +56,7 @@ export class RotationUseCases {
       const { nodeIds, removedIds, removedNames } = await this.#checkedTargets(request);
       const running = this.#sameRotation(secret, nodeIds);
       const { current, behind } = await this.#survey.readiness({ secret, nodeIds });
-      if (running === undefined && !force) refuseObstacles(secret, behind);
+      if (running === undefined && !force) refuseIfRebootsNeeded(secret, behind);
       const steps = this.#steps[secret];
       const continues = running !== undefined;
       const plan = {
@@ -128,7 +128,7 @@ export class RotationUseCases {
     if ((range === undefined) === (secret === "host-key")) {
       const message =
         range === undefined ? "required for host keys" : "only host keys belong to single nodes";
-      throw new AppError("invalid", "invalid request", { faults: [{ path: ["range"], message }] });
+      throw new AppError("invalid", "invalid request", { errors: [{ path: ["range"], message }] });
     }
     const targets =
       range === undefined
@@ -240,7 +240,7 @@ export class RotationUseCases {
   }
 }
 
-function refuseObstacles(secret: RotatedSecret, behind: readonly NodesBehind[]): void {
+function refuseIfRebootsNeeded(secret: RotatedSecret, behind: readonly NodesBehind[]): void {
   const needingReboot = behind.filter(({ reason }) => reason === "reboot-needed");
   if (needingReboot.length === 0) return;
   const lines = needingReboot.map(({ nodes, message }) => `${namesText(nodes)}: ${message}`);

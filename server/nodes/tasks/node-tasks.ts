@@ -33,7 +33,7 @@ export class NodeTasks {
   }
 
   /** Returns why a node cannot run a task now. */
-  obstacle(node: ClusterNode): string | undefined {
+  refusal(node: ClusterNode): string | undefined {
     if (this.#tracker.stateOf(node).phase !== "up") return "the node is not up";
     const report = this.#tracker.reportOf(node);
     if (report === undefined) return "the node has not sent a report yet";

@@ -35,7 +35,7 @@ export class IdentityUseCases {
     const nodes = nodesOfRange(range, this.#deps.directory);
     const message = fingerprintError(request, nodes.length);
     if (message !== undefined)
-      throw new AppError("invalid", "invalid request", { faults: [{ path: ["fingerprint"], message }] });
+      throw new AppError("invalid", "invalid request", { errors: [{ path: ["fingerprint"], message }] });
     const results = await mapInSlices(nodes, (node) => ({ node, ...this.#outcomeFor(node, request) }));
     const changed = results.filter((each) => each.kind === "changed");
     if (!dryRun && changed.length > 0)

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, statfsSync } from "nod
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { foreignFilesForImage } from "../../nodes/image/store-areas.ts";
-import { refuseObstacles } from "../../base/os/ownership.ts";
+import { refuseForeignFiles } from "../../base/os/ownership.ts";
 import { removeTree } from "../../../common/remove-tree.ts";
 import { formatBytes } from "../../../common/sizes.ts";
 import { type Manifest, versionFiles } from "../../nodes/image/manifest.ts";
@@ -52,7 +52,7 @@ export async function receiveVersion(
   const { name, version, bytes, squashfsBytes = 0 } = JSON.parse(manifest.toString()) as Manifest;
   const [draft, directory] = [join(store, draftName), join(store, name, version)];
   await removePartialVersion(draft);
-  refuseObstacles(foreignFilesForImage(join(store, name)));
+  refuseForeignFiles(foreignFilesForImage(join(store, name)));
   mkdirSync(join(store, name), { recursive: true, mode: 0o755 });
   const neededBytes = storedBytes({ bytes, squashfsBytes }) + reservedBytes;
   await kept?.prune(neededBytes);

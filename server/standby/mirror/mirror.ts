@@ -162,7 +162,7 @@ export class Mirror {
   }
 
   /** Returns why the other head's takeover would be incomplete. */
-  standbyObstacle(): PairProblem | undefined {
+  standbyRefusal(): PairProblem | undefined {
     const report = this.#otherReport();
     return report === undefined ? notCompared : report.problems.find(({ blocks }) => blocks);
   }

@@ -26,11 +26,11 @@ export function exportProblem({
 
 /** @throws AppError("invalid") if this machine cannot export one of the configured directories */
 export function checkExportedDirectories({ exports }: { exports: readonly HeadExport[] }): void {
-  const faults = exports.flatMap((each) => {
-    const obstacle = each.source === undefined ? exportProblem(each) : undefined;
-    return obstacle === undefined
+  const errors = exports.flatMap((each) => {
+    const problem = each.source === undefined ? exportProblem(each) : undefined;
+    return problem === undefined
       ? []
-      : [{ path: ["exports"], message: `${obstacle.message}; ${obstacle.hint}` }];
+      : [{ path: ["exports"], message: `${problem.message}; ${problem.hint}` }];
   });
-  if (faults.length > 0) throw new AppError("invalid", "some directories cannot be exported", { faults });
+  if (errors.length > 0) throw new AppError("invalid", "some directories cannot be exported", { errors });
 }

@@ -28,10 +28,10 @@ export function interfaceState(config: InterfaceConfig, machine: MachineNetwork)
 
 function problemOf(config: InterfaceConfig, machine: MachineNetwork): InterfaceProblem | undefined {
   const name = config.interface;
-  const faults = machineErrors(config, machine);
-  const [fault] = faults;
-  const mismatch = { message: fault?.message ?? "", hint: addressCommand(config, faults) };
-  const key = fault?.path[0];
+  const errors = machineErrors(config, machine);
+  const [error] = errors;
+  const mismatch = { message: error?.message ?? "", hint: addressCommand(config, errors) };
+  const key = error?.path[0];
   if (key === "interface")
     return { ...mismatch, kind: "missing", hint: `create ${name}, or correct interface in ${config.file}` };
   if (key === "address") return { ...mismatch, kind: "missing" };

@@ -77,8 +77,8 @@ function readConfigFile(file: string): Buffer {
 
 /** Parses and validates a configuration. `file` is the name used in error locations. */
 export function parseConfig(text: string, file: string): Config {
-  const { value, faults, unclear, positionOf } = parseConfigYaml(text, file);
-  if (faults.length > 0) throw invalid(file, faults);
+  const { value, errors, unclear, positionOf } = parseConfigYaml(text, file);
+  if (errors.length > 0) throw invalid(file, errors);
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     throw invalid(file, [
       { source: `${file}:1`, path: [], message: "expected settings of the form `key: value`" },
@@ -110,10 +110,10 @@ export function parseConfig(text: string, file: string): Config {
   );
 }
 
-function invalid(file: string, faults: readonly ValidationError[]): AppError {
+function invalid(file: string, errors: readonly ValidationError[]): AppError {
   return new AppError(
     "invalid",
-    `${file} has ${faults.length === 1 ? "1 error" : `${faults.length} errors`}`,
-    { faults },
+    `${file} has ${errors.length === 1 ? "1 error" : `${errors.length} errors`}`,
+    { errors },
   );
 }

@@ -120,8 +120,8 @@ function ipv6Errors(
 }
 
 /** Returns the shell command that adds the missing address to the interface. */
-export function addressCommand(config: InterfaceConfig, faults: readonly ValidationError[]): string {
-  const address = faults.some(({ path }) => path[0] === "ipv6")
+export function addressCommand(config: InterfaceConfig, errors: readonly ValidationError[]): string {
+  const address = errors.some(({ path }) => path[0] === "ipv6")
     ? `${config.ipv6?.address}/64`
     : `${config.address}/${config.subnet.bits}`;
   return `ip link set ${config.interface} up; ip address add ${address} dev ${config.interface}`;
@@ -129,11 +129,11 @@ export function addressCommand(config: InterfaceConfig, faults: readonly Validat
 
 /** @throws AppError("invalid") if the configuration does not match this machine's interfaces */
 export function checkMachine(config: InterfaceConfig, machine: MachineNetwork): void {
-  const faults = machineErrors(config, machine);
-  if (faults.length === 0) return;
-  const hint = addressCommand(config, faults);
+  const errors = machineErrors(config, machine);
+  if (errors.length === 0) return;
+  const hint = addressCommand(config, errors);
   throw new AppError("invalid", `${config.file} does not match the network configuration of this machine`, {
-    faults,
+    errors,
     hint,
   });
 }

@@ -51,7 +51,7 @@ const dhcpOptions = z
     Object.entries(given).flatMap(([name, value]): DhcpOption[] => {
       const read = readOptionItems(name, [value].flat());
       if ("option" in read) return [read.option];
-      context.addIssue({ code: "custom", path: [name], message: read.fault });
+      context.addIssue({ code: "custom", path: [name], message: read.error });
       return [];
     }),
   );

@@ -36,7 +36,7 @@ export function salvageConfig(text: string): Omit<Config, "file"> | undefined {
 /** Returns the top-level keys. After a syntax error, each key is parsed on its own and the unreadable ones are left out. */
 function readableKeys(text: string): Map<string, unknown> | undefined {
   const whole = parseConfigYaml(text, "");
-  const blocks = whole.faults.length === 0 ? [text] : text.split(/^(?=[A-Za-z])/m);
+  const blocks = whole.errors.length === 0 ? [text] : text.split(/^(?=[A-Za-z])/m);
   const given = new Map<string, unknown>();
   for (const block of blocks) {
     const { value } = parseConfigYaml(block, "");

@@ -6,7 +6,7 @@ import { type OptionRow, optionNames, rowNamed, rowOf } from "./option-table.ts"
 import * as values from "./option-values.ts";
 
 /** An option as read, or what is wrong with it. */
-export type ReadOption = { option: DhcpOption } | { fault: string };
+export type ReadOption = { option: DhcpOption } | { error: string };
 
 /** Options that are not an administrator's to set, and why. */
 const owned: ReadonlyMap<number, string> = new Map([
@@ -32,7 +32,7 @@ const owned: ReadonlyMap<number, string> = new Map([
 export function readOptionText(text: string): ReadOption {
   const at = text.indexOf("=");
   if (at < 1)
-    return { fault: `expected NAME=VALUE, such as ntp-servers=10.0.1.1, got ${JSON.stringify(text)}` };
+    return { error: `expected NAME=VALUE, such as ntp-servers=10.0.1.1, got ${JSON.stringify(text)}` };
   return readOptionValue(text.slice(0, at).trim(), text.slice(at + 1).trim());
 }
 
@@ -45,7 +45,7 @@ export function readOptionValue(name: string, value: string): ReadOption {
   if (code === undefined) {
     const near = nearestName(name, optionNames());
     return {
-      fault: `unknown DHCP option ${name}${near === undefined ? "" : ` (did you mean ${near}?)`}; an option can also be given by its number`,
+      error: `unknown DHCP option ${name}${near === undefined ? "" : ` (did you mean ${near}?)`}; an option can also be given by its number`,
     };
   }
   const row = rowOf(code);
@@ -54,12 +54,12 @@ export function readOptionValue(name: string, value: string): ReadOption {
   if (bytes === undefined) {
     const form = row?.value.form === undefined ? "" : `${row.value.form}, or `;
     return {
-      fault: `${shown}: invalid value ${JSON.stringify(value)}; expected ${form}a raw value (hex:…, text:… or ip:…)`,
+      error: `${shown}: invalid value ${JSON.stringify(value)}; expected ${form}a raw value (hex:…, text:… or ip:…)`,
     };
   }
   const option = { code, value: bytes };
-  const fault = optionError(option);
-  return fault === undefined ? { option } : { fault };
+  const error = optionError(option);
+  return error === undefined ? { option } : { error };
 }
 
 /**

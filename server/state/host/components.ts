@@ -162,7 +162,7 @@ export function overlapping(component: Component): { begin: Component; finish: C
 
 function named(name: string, error: AppError): AppError {
   return new AppError(error.code, `${name}: ${error.message}`, {
-    faults: error.faults,
+    errors: error.errors,
     cause: error,
     ...(error.hint === undefined ? {} : { hint: error.hint }),
   });

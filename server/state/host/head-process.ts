@@ -93,7 +93,7 @@ export async function waitForHead(
 export function headFailure(place: Pick<HeadPlace, "log">, message: string, cause?: unknown): AppError {
   const log = lastLines(place.log, 8);
   return new AppError("unavailable", message, {
-    faults: log === "" ? [] : [{ path: [place.log], message: `last log lines:\n${log}` }],
+    errors: log === "" ? [] : [{ path: [place.log], message: `last log lines:\n${log}` }],
     cause,
   });
 }

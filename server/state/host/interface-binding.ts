@@ -2,7 +2,7 @@ import pLimit from "p-limit";
 import type { InterfaceProblem } from "../config/interface-state.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
-import type { HeadFault } from "../model/explanation.ts";
+import type { BootProblem } from "../model/explanation.ts";
 import { RivalWatch } from "../../base/net/port-rivals.ts";
 import type { Component } from "./components.ts";
 import type { InterfaceMonitor } from "./interface-monitor.ts";
@@ -93,7 +93,7 @@ function statusOn(component: Component, problem: InterfaceProblem | undefined): 
 }
 
 /** Returns the interface's problem as `why` reports it. */
-export function interfaceFaults({ problem }: Link): HeadFault[] {
+export function interfaceProblems({ problem }: Link): BootProblem[] {
   if (problem === undefined) return [];
   const severity = problem.kind === "missing" || problem.kind === "down" ? "outage" : "notice";
   return [{ stops: "offered", severity, message: `on the head, ${problem.message}`, hint: problem.hint }];

@@ -29,13 +29,13 @@ export function secondNicsComponent(config: Head, link: { network: MachineNetwor
   async function check(): Promise<void> {
     const found: HeadProblem[] = [];
     for (const nic of await replyingNics(config, link.network)) {
-      const obstacle = (await routeProblem(config)) ?? restrictArp(nic);
-      if (obstacle === undefined) {
+      const problem = (await routeProblem(config)) ?? restrictArp(nic);
+      if (problem === undefined) {
         log.info({ nic }, "another NIC is on the nodes' switch; set its arp_ignore and arp_announce");
         // Nodes and routers may have cached the other NIC's MAC address.
         announceAddress(config.interface, Uint8Array.from(config.address.split("."), Number));
       } else {
-        const text = `${nic} is on the same switch as ${config.interface} and also replies to ARP requests for ${config.address}, so nodes may get no boot files; the head does not change that, because ${obstacle}`;
+        const text = `${nic} is on the same switch as ${config.interface} and also replies to ARP requests for ${config.address}, so nodes may get no boot files; the head does not change that, because ${problem}`;
         found.push({ kind: "second-nic", subject: nic, text });
       }
     }

@@ -225,7 +225,7 @@ export function settingsEditor(
           : withValue(tree, pathToUnset(edit.path, before), undefined, copies);
     const read = readSettings(tree ?? {});
     if ("settings" in read) return Object.keys(read.settings).length === 0 ? undefined : read.settings;
-    for (const { path, message } of read.faults) report(["settings", ...path], message);
+    for (const { path, message } of read.errors) report(["settings", ...path], message);
     return before;
   };
   const results = new Map<Settings | undefined, Settings | undefined>();

@@ -23,7 +23,7 @@ export type ReadDescription = {
   warnings?: readonly string[];
   /** The paths of the nodes' files that may be secrets without a mark. */
   suspects?: readonly string[];
-  check: (faults: readonly ValidationError[]) => Promise<void>;
+  check: (errors: readonly ValidationError[]) => Promise<void>;
 };
 
 /** Returns the inventory as it was after change `to`. @throws AppError("not-found") if the history does not cover it */
@@ -51,7 +51,7 @@ export async function describeFormer(
   return {
     text: `rollback ${to}`,
     siteFiles: { former: former.siteFiles },
-    read: async () => ({ description, check: async (faults) => checkFormer(to, faults) }),
+    read: async () => ({ description, check: async (errors) => checkFormer(to, errors) }),
   };
 }
 
@@ -104,13 +104,13 @@ function* withLearnedMacs(
   });
 }
 
-function checkFormer(to: number, faults: readonly ValidationError[]): void {
-  if (faults.length === 0) return;
+function checkFormer(to: number, errors: readonly ValidationError[]): void {
+  if (errors.length === 0) return;
   throw new AppError(
     "conflict",
     `cannot roll back to change ${to}: that inventory is not valid with the current configuration and images`,
     {
-      faults: limitErrors(faults),
+      errors: limitErrors(errors),
       hint: "run provision export, edit the file, then run provision apply",
     },
   );

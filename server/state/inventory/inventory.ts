@@ -19,7 +19,7 @@ import { addressesInUse, addressesThatReply, movedBmcs, readdressed } from "./ad
 import { changedNodes, inheritingNodes, withGroupsAndSiteFiles } from "./affected-nodes.ts";
 import { LiveDirectory } from "./live-directory.ts";
 import { addressError, bmcReservationError } from "./validate/change.ts";
-import { inventoryFaults } from "./validate/inventory.ts";
+import { inventoryErrors } from "./validate/inventory.ts";
 import { sizeErrors } from "./validate/size.ts";
 import { storedTextErrors } from "./validate/text.ts";
 import { siteFilesOf } from "../model/site-files.ts";
@@ -52,7 +52,7 @@ export type InventoryDeps = {
   probeAddresses?: ProbeAddresses;
   history: HistoryStore;
   /** Renders the overlays of some nodes in a proposed inventory, and returns the errors. */
-  renderFaults: (nodes: readonly ClusterNode[], directory: Directory) => Promise<readonly ValidationError[]>;
+  renderErrors: (nodes: readonly ClusterNode[], directory: Directory) => Promise<readonly ValidationError[]>;
   /** Returns nodes whose templates may fail in a proposed inventory because of a change to other nodes or to groups. */
   dependentNodes?: (stored: Directory, proposed: Directory) => Promise<readonly ClusterNode[]>;
   /** Returns the new errors of nodes whose root file or partitions would not fit in their memory or on their disks. */
@@ -111,15 +111,15 @@ export class Inventory {
   checkServable(site = this.#deps.view().site): void {
     const { directory } = this.#deps;
     const reserved = [site.address, ...site.networks.flatMap(({ router }) => router ?? [])];
-    const faults = reserved
+    const errors = reserved
       .flatMap((ip) => directory.byIp(ip) ?? [])
       .map(({ name, ip }) => ({ path: [`node ${name}`], message: addressError(ip, site) ?? ip }));
-    if (faults.length === 0) return;
+    if (errors.length === 0) return;
     throw new AppError(
       "invalid",
       "the configuration conflicts with the addresses of nodes in the inventory",
       {
-        faults,
+        errors,
         hint: "change the addresses of these nodes with provision set-node, or correct the configuration",
       },
     );
@@ -147,7 +147,7 @@ export class Inventory {
   }
 
   /** Returns the errors in stored addresses and settings that a later change of the configuration or of a template has caused. */
-  async faults(): Promise<readonly ValidationError[]> {
+  async errors(): Promise<readonly ValidationError[]> {
     const { directory, view } = this.#deps;
     const [groups, nodes, { lineage }] = [directory.groups(), directory.nodes(), directory];
     const { site } = view();
@@ -162,7 +162,7 @@ export class Inventory {
         ].flatMap(({ path, message }) => (message === undefined ? [] : [{ path, message }])),
       ),
     );
-    const found = await inSlices(inventoryFaults({ groups, nodes, site, lineage }));
+    const found = await inSlices(inventoryErrors({ groups, nodes, site, lineage }));
     const refused = [
       ...(await inSlices(sizeErrors({ groups, nodes }))),
       ...(await inSlices(storedTextErrors(view()))),
@@ -174,7 +174,7 @@ export class Inventory {
       ...addresses.flat(),
       ...found,
       ...refused,
-      ...(await this.#deps.renderFaults(rendered, directory)),
+      ...(await this.#deps.renderErrors(rendered, directory)),
       ...((await this.#deps.storedFileErrors?.()) ?? []),
     ];
   }
@@ -232,9 +232,9 @@ export class Inventory {
         (node) => isChanged(node) && usesHeadFiles(effectiveSettings(node, proposed)),
       ),
     );
-    const faults = await this.newTemplateErrors(affected, proposed);
-    if (faults.length > 0)
-      throw new AppError("invalid", rejection.templates, { faults, reason: { code: "template-errors" } });
+    const errors = await this.newTemplateErrors(affected, proposed);
+    if (errors.length > 0)
+      throw new AppError("invalid", rejection.templates, { errors, reason: { code: "template-errors" } });
   }
 
   /** Returns the template errors that the changed nodes, and those that depend on the change, would have and do not have now. */
@@ -242,24 +242,24 @@ export class Inventory {
     changed: readonly ClusterNode[],
     proposed: Directory,
   ): Promise<readonly ValidationError[]> => {
-    const { directory, renderFaults, dependentNodes } = this.#deps;
+    const { directory, renderErrors, dependentNodes } = this.#deps;
     const others =
       changed.length < proposed.nodes().length ? await dependentNodes?.(directory, proposed) : [];
     const nodes = [...new Set([...changed, ...(others ?? [])])];
-    const faults = await renderFaults(nodes, proposed);
-    if (faults.length === 0) return faults;
+    const errors = await renderErrors(nodes, proposed);
+    if (errors.length === 0) return errors;
     const stored = nodes.flatMap(({ id }) => directory.byId(id) ?? []);
-    const existing = new Set((await renderFaults(stored, directory)).map(errorKey));
-    return faults.filter((fault) => !existing.has(errorKey(fault)));
+    const existing = new Set((await renderErrors(stored, directory)).map(errorKey));
+    return errors.filter((error) => !existing.has(errorKey(error)));
   };
 
   /** Returns the warnings of `fitErrors`. @throws AppError("invalid") with its errors */
   async #checkFit(change: Partial<Change>): Promise<string[]> {
     const warnings: string[] = [];
-    const faults = await this.fitErrors(change, (message) => warnings.push(message));
-    if (faults.length === 0) return warnings;
-    throw new AppError("invalid", fitRejection(faults), {
-      faults: limitErrors(faults, similarityKey),
+    const errors = await this.fitErrors(change, (message) => warnings.push(message));
+    if (errors.length === 0) return warnings;
+    throw new AppError("invalid", fitRejection(errors), {
+      errors: limitErrors(errors, similarityKey),
       reason: { code: "invalid-values" },
     });
   }

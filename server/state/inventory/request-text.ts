@@ -122,7 +122,7 @@ function parseOptions(texts: readonly string[], report: Report): OptionValue[] {
   const options = new Map<number, string>();
   for (const text of texts) {
     const read = readOptionText(text);
-    if ("fault" in read) report(["options"], read.fault);
+    if ("error" in read) report(["options"], read.error);
     else if (options.has(read.option.code)) report(["options"], `${text}: this option is set twice`);
     else options.set(read.option.code, Buffer.from(read.option.value).toString("hex"));
   }

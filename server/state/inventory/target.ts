@@ -39,7 +39,7 @@ type Match = { desired: DescribedNode; before: ClusterNode | undefined };
 export function* planTarget(
   described: Description,
   view: InventoryView,
-): Steps<{ target: Target; faults: readonly ValidationError[] }> {
+): Steps<{ target: Target; errors: readonly ValidationError[] }> {
   const { directory } = view;
   const owners = [...described.groups, ...described.nodes, ...directory.groups(), ...directory.nodes()];
   const secret = yield* hiddenPathsOf(owners);
@@ -89,7 +89,7 @@ export function* planTarget(
   const found = yield* validateChange(target, { ...view, hasImage }, target.directory, described.isFormer);
   for (const { desired, before } of matches) checkIdentity(desired, before, errors.report);
   const services = planServices(described, { stored: directory, proposed: target.directory }, errors.report);
-  return { target: { ...target, ...services }, faults: [...errors.list(), ...found] };
+  return { target: { ...target, ...services }, errors: [...errors.list(), ...found] };
 }
 
 type Entries = { groups: readonly Group[]; matches: readonly Match[] };

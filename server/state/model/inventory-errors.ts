@@ -21,7 +21,7 @@ export function inventoryReason({ reason }: { reason?: Reason | undefined }): In
   return reason as InventoryReason | undefined;
 }
 
-/** Messages of the errors that reject a change. The error's `faults` list the reasons. */
+/** Messages of the errors that reject a change. The error's `errors` list the reasons. */
 export const rejection = {
   addNodes: (range: string): string => `cannot add ${range}`,
   updateNodes: (range: string): string => `cannot set ${range}`,

@@ -186,9 +186,9 @@ export function slurmJobsText(jobs: number | "unknown"): string {
   return jobs === "unknown" ? "waiting for Slurm" : `${jobs} Slurm job${jobs === 1 ? "" : "s"} left`;
 }
 
-export function rebootText({ jobsLeft, fault }: RebootReport): string {
+export function rebootText({ jobsLeft, fault: error }: RebootReport): string {
   if (jobsLeft > 0) return `${jobsOf(jobsLeft)} left`;
-  return fault === undefined ? "about to shut down" : `cannot shut down (${fault})`;
+  return error === undefined ? "about to shut down" : `cannot shut down (${error})`;
 }
 
 export function jobsOf(count: number): string {

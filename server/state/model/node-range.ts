@@ -155,7 +155,7 @@ export function expandNewNames(text: string, options: Pick<RangeOptions, "blanks
       "invalid",
       `${operand.text} selects existing nodes and cannot be used to name new ones`,
       {
-        faults: [{ path: ["range"], message: `${operand.text} cannot name new nodes` }],
+        errors: [{ path: ["range"], message: `${operand.text} cannot name new nodes` }],
         hint: "list the new names, for example n[001-014]",
       },
     );
@@ -200,7 +200,7 @@ function operandsIn(text: string, options?: RangeOptions): Operand[] {
 }
 
 function invalidNames(message: string, hint: string): AppError {
-  return new AppError("invalid", message, { faults: [{ path: ["range"], message }], hint });
+  return new AppError("invalid", message, { errors: [{ path: ["range"], message }], hint });
 }
 
 /** Evaluates a range, and reports a syntax error as an AppError. */
@@ -210,7 +210,7 @@ function evaluate(text: string, resolve: OperandResolver, options?: RangeOptions
   } catch (error) {
     if (!(error instanceof RangeSyntaxError)) throw error;
     throw new AppError("invalid", error.message, {
-      faults: [{ path: ["range"], message: error.excerpt }],
+      errors: [{ path: ["range"], message: error.excerpt }],
       hint: "provision help ranges",
     });
   }

@@ -41,7 +41,7 @@ export function programFormat(start: Uint8Array): ProgramFormat {
  * Returns why a machine with this firmware type cannot start a program. The text appears in loader scripts, so it contains no
  * input. An unknown firmware type is accepted.
  */
-export function firmwareObstacle(
+export function firmwareRefusal(
   { kind, format }: { kind: "kernel" | "efi"; format: ProgramFormat },
   firmware: string | undefined,
   usesGrub: boolean,

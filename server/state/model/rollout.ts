@@ -49,7 +49,7 @@ export function waveSizeOf(batch: number | string, nodes: number): number {
   const parsed = parseBatch(batch);
   if (parsed === undefined) {
     throw new AppError("invalid", "the size of a wave is not valid", {
-      faults: [{ path: ["batch"], message: `expected ${batchSyntax}` }],
+      errors: [{ path: ["batch"], message: `expected ${batchSyntax}` }],
     });
   }
   return parsed.isPercent ? Math.max(1, Math.floor((nodes * parsed.amount) / 100)) : parsed.amount;

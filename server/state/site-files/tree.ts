@@ -45,8 +45,8 @@ function pathError({ path, base64, link }: SiteEntry, files: SiteFiles): string 
 
 /** Writes entries below an empty directory. */
 export function writeEntries(directory: string, entries: readonly SiteEntry[]): void {
-  const faults = pathErrors(siteFilesOf(entries));
-  if (faults.length > 0) throw new AppError("invalid", "cannot write the site's files", { faults });
+  const errors = pathErrors(siteFilesOf(entries));
+  if (errors.length > 0) throw new AppError("invalid", "cannot write the site's files", { errors });
   for (const entry of siteFilesOf(entries).values()) {
     const place = join(directory, entry.path);
     mkdirSync(dirname(place), { recursive: true });

@@ -9,8 +9,8 @@ import {
   hasRecord,
   isClaimed,
   isPrivate,
-  obstaclesIn,
-  refuseObstacles,
+  foreignFilesIn,
+  refuseForeignFiles,
   survey,
   writeRecord,
 } from "../../base/os/ownership.ts";
@@ -72,11 +72,11 @@ export function isUsedState(stateDirectory: string): boolean {
 }
 
 /** Returns the foreign files that keep a head from starting to use a state directory. Their names would later count as Provision's. */
-export function obstaclesToNewState(stateDirectory: string): string[] {
+export function foreignFilesForNewState(stateDirectory: string): string[] {
   if (isUsedState(stateDirectory)) return [];
   const unrecorded = subareas(stateDirectory).filter((area) => area.isSelfEvident);
   return [
-    ...obstaclesIn({ ...stateRoot(stateDirectory), isInherited: false }),
+    ...foreignFilesIn({ ...stateRoot(stateDirectory), isInherited: false }),
     ...unrecorded.flatMap((area) => survey(area).trees),
   ];
 }
@@ -87,7 +87,7 @@ export function obstaclesToNewState(stateDirectory: string): string[] {
  */
 export function claimNewState(stateDirectory: string, mode = 0o711): void {
   if (isUsedState(stateDirectory)) return;
-  refuseObstacles(obstaclesToNewState(stateDirectory));
+  refuseForeignFiles(foreignFilesForNewState(stateDirectory));
   mkdirSync(stateDirectory, { recursive: true, mode });
   writeRecord(
     stateDirectory,
@@ -123,7 +123,7 @@ function holdsPrograms(path: string): boolean {
 }
 
 /** Returns the foreign files that have the names of the agent's socket or of the link to its programs. */
-export function obstaclesToAgent(paths: Pick<HeadPaths, "socket" | "stateDirectory">): string[] {
+export function foreignFilesForAgent(paths: Pick<HeadPaths, "socket" | "stateDirectory">): string[] {
   const link = programsLink(paths);
   const status = orUndefined(() => lstatSync(link));
   const isInState =
@@ -132,25 +132,25 @@ export function obstaclesToAgent(paths: Pick<HeadPaths, "socket" | "stateDirecto
   const isOwn =
     status === undefined || isInState || (status.isDirectory() ? holdsPrograms(link) : isProgramsLink(link));
   return [
-    ...runtimeFiles.sockets.flatMap((name) => obstaclesToSocket(join(dirname(paths.socket), name))),
+    ...runtimeFiles.sockets.flatMap((name) => foreignFilesForSocket(join(dirname(paths.socket), name))),
     ...(isOwn ? [] : [link]),
   ];
 }
 
-export function obstaclesToSocket(path: string): string[] {
+export function foreignFilesForSocket(path: string): string[] {
   return orUndefined(() => lstatSync(path))?.isSocket() === false ? [path] : [];
 }
 
 /** Returns the foreign files that keep the head, or one of its features, from starting. */
-export function obstaclesToHead(paths: Pick<HeadPaths, "socket" | "stateDirectory">): string[] {
+export function foreignFilesForHead(paths: Pick<HeadPaths, "socket" | "stateDirectory">): string[] {
   const { stateDirectory, socket } = paths;
   const isInherited = isUsedState(stateDirectory) && !hasRecord(stateDirectory);
   const found = [
-    ...obstaclesToNewState(stateDirectory),
-    ...subareas(stateDirectory).flatMap((area) => obstaclesIn({ ...area, isInherited })),
-    ...obstaclesIn(slurmRuntimeArea(join(dirname(socket), "slurm"))),
-    ...obstaclesToSocket(socket),
-    ...obstaclesToAgent(paths),
+    ...foreignFilesForNewState(stateDirectory),
+    ...subareas(stateDirectory).flatMap((area) => foreignFilesIn({ ...area, isInherited })),
+    ...foreignFilesIn(slurmRuntimeArea(join(dirname(socket), "slurm"))),
+    ...foreignFilesForSocket(socket),
+    ...foreignFilesForAgent(paths),
   ];
   return [...new Set(found)];
 }

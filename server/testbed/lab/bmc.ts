@@ -74,7 +74,7 @@ export async function startBmc(
   while (!(await run(["ss", "-N", namespace, "-Hltn"])).includes(`:${port} `)) {
     if (!isRunning(process) || performance.now() > deadline) {
       throw new AppError("environment", `the BMC of ${name} failed to start`, {
-        faults: [{ path: [log], message: lastLines(log, 5) || "ipmi_sim printed no output" }],
+        errors: [{ path: [log], message: lastLines(log, 5) || "ipmi_sim printed no output" }],
       });
     }
     await sleep(100);

@@ -53,9 +53,9 @@ export function bootErrors(machine: Booting): ValidationError[] {
 
 /** @throws AppError("invalid") with every validation error */
 export function checkBootPorts(name: string, machine: Booting): void {
-  const faults = bootErrors(machine);
-  if (faults.length > 0)
-    throw new AppError("invalid", `${name} cannot boot from the specified NICs`, { faults });
+  const errors = bootErrors(machine);
+  if (errors.length > 0)
+    throw new AppError("invalid", `${name} cannot boot from the specified NICs`, { errors });
 }
 
 /** What the machine's own iPXE does: DHCP and boot on each port in turn, then all over again, as a rack's machine is set to. */

@@ -98,7 +98,7 @@ export function labErrors(needs: LabNeeds, has: LabHost): ValidationError[] {
             message: "not found; run modprobe tun, or pass the device to the container",
           },
         ]),
-    ...(needs.isImageToBeBuilt === true ? [] : imageFaults(needs)),
+    ...(needs.isImageToBeBuilt === true ? [] : imageErrors(needs)),
     ...(has.availableMiB >= needed
       ? []
       : [
@@ -113,7 +113,7 @@ export function labErrors(needs: LabNeeds, has: LabHost): ValidationError[] {
 /** Returns an error for each emulator and firmware file that the machines need and the host lacks. */
 export function emulatorErrors(machines: readonly LabHardware[], has: LabHost): ValidationError[] {
   const lacksTpm = machines.some(({ tpm }) => tpm === true) && has.findProgram("swtpm") === undefined;
-  const faults = architecturesOf(machines).flatMap((architecture) => {
+  const errors = architecturesOf(machines).flatMap((architecture) => {
     const own = machines.filter((machine) => machine.architecture === architecture);
     const program = qemuProgram(architecture);
     return [
@@ -125,7 +125,7 @@ export function emulatorErrors(machines: readonly LabHardware[], has: LabHost): 
   });
   const lacksBmc = machines.some(({ bmc }) => bmc === true) && has.findProgram("ipmi_sim") === undefined;
   return [
-    ...faults,
+    ...errors,
     ...(lacksTpm ? [notInstalled("swtpm", "swtpm", false)] : []),
     ...(lacksBmc ? [notInstalled("ipmi_sim", "openipmi", false)] : []),
   ];
@@ -142,7 +142,7 @@ function notInstalled(thing: string, debianPackage: string, isInSetup: boolean):
 }
 
 /** Returns an error for each architecture of the machines that the image lacks. */
-export function imageFaults(needs: LabNeeds): ValidationError[] {
+export function imageErrors(needs: LabNeeds): ValidationError[] {
   const { image, imageStore, findImage, machines } = needs;
   const exists = findImage(imageStore, image) !== undefined;
   // A lab without machines needs the image in any architecture.
@@ -150,9 +150,9 @@ export function imageFaults(needs: LabNeeds): ValidationError[] {
   return wanted
     .filter((architecture) => findImage(imageStore, image, architecture) === undefined)
     .map((architecture) => {
-      const problem = exists ? `has no ${architecture} version` : "not found";
+      const error = exists ? `has no ${architecture} version` : "not found";
       const command = buildCommand(needs, architecture);
-      return { path: ["image"], message: `${image} ${problem} in ${imageStore}; build it with ${command}` };
+      return { path: ["image"], message: `${image} ${error} in ${imageStore}; build it with ${command}` };
     });
 }
 
@@ -164,6 +164,6 @@ function buildCommand({ image, imageStore }: LabNeeds, architecture = hostArchit
 
 /** @throws AppError("environment") with every unmet requirement */
 export function checkLab(needs: LabNeeds, has: LabHost): void {
-  const faults = labErrors(needs, has);
-  if (faults.length > 0) throw new AppError("environment", "cannot create a lab on this machine", { faults });
+  const errors = labErrors(needs, has);
+  if (errors.length > 0) throw new AppError("environment", "cannot create a lab on this machine", { errors });
 }

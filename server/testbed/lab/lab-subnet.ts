@@ -125,6 +125,6 @@ function commonSubnet(ips: readonly Ipv4[]): Subnet {
     if (ips.every((ip) => isHostOf(subnet, ip))) return subnet;
   }
   throw new AppError("invalid", "a lab has a single subnet, but the node addresses do not fit in one", {
-    faults: [{ path: ["ip"], message: `no /${leastBits} subnet contains all ${ips.length} addresses` }],
+    errors: [{ path: ["ip"], message: `no /${leastBits} subnet contains all ${ips.length} addresses` }],
   });
 }

@@ -68,7 +68,7 @@ async function waitForControl(paths: LabPaths, machine: LabMachine): Promise<voi
     } catch (error) {
       if (!isRunning(machine.process) || performance.now() > deadline) {
         throw new AppError("environment", `machine ${machine.name} failed to start`, {
-          faults: [{ path: [files.log], message: lastLines(files.log, 5) || "QEMU printed no output" }],
+          errors: [{ path: [files.log], message: lastLines(files.log, 5) || "QEMU printed no output" }],
           cause: error,
         });
       }

@@ -4,7 +4,7 @@ import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import { isNodeName } from "../../state/model/node.ts";
 import { labNetwork, machineIp, machineName, maxMachines } from "./addresses.ts";
 import { checkBootPorts } from "./boot-loader.ts";
-import { emulatorErrors, imageFaults, type LabNeeds, readLabHost } from "./checks.ts";
+import { emulatorErrors, imageErrors, type LabNeeds, readLabHost } from "./checks.ts";
 import { firmwaresOf } from "./firmware.ts";
 import { makeDisks } from "./disk-images.ts";
 import type { ConnectHead, LabHead } from "./head.ts";
@@ -96,14 +96,14 @@ export async function labAdd(
     throw new AppError("conflict", "the lab has no management network for a BMC", {
       hint: "create the lab with --bmc",
     });
-  const faults = [
+  const errors = [
     ...emulatorErrors([machine], readLabHost(context.searchPath)),
     // An unregistered machine may be given any image later.
     ...(wanted.register
-      ? imageFaults({ machines: [machine], image, imageStore, findImage: context.findImage })
+      ? imageErrors({ machines: [machine], image, imageStore, findImage: context.findImage })
       : []),
   ];
-  if (faults.length > 0) throw new AppError("environment", `cannot add machine ${machine.name}`, { faults });
+  if (errors.length > 0) throw new AppError("environment", `cannot add machine ${machine.name}`, { errors });
   if (wanted.register) await registerMachine(context.connectHead(paths.socket), machine);
   return addMachine(paths, machine);
 }

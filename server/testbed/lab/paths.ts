@@ -35,7 +35,7 @@ const base = "provision-lab";
 export function labPaths(name: string): LabPaths {
   if (name !== "" && !/^[a-z0-9](?:[a-z0-9-]{0,18}[a-z0-9])?$/.test(name)) {
     throw new AppError("invalid", "invalid lab name", {
-      faults: [
+      errors: [
         {
           path: ["labName"],
           message: `${JSON.stringify(name)}: expected 1 to 20 lower-case letters, digits and hyphens, not starting or ending with a hyphen`,

@@ -9,15 +9,15 @@ export async function enableSlurm(
 ): Promise<void> {
   const range = foldNames(nodes);
   const { images } = await head.enableSlurm({ range, dryRun: true });
-  const faults = images
+  const errors = images
     .filter(({ missingPackages }) => missingPackages.length > 0)
     .map(({ reference, missingPackages }) => ({
       path: [reference],
       message: `lacks the packages ${missingPackages.join(", ")}`,
     }));
-  if (faults.length > 0) {
+  if (errors.length > 0) {
     throw new AppError("invalid", "the site enables Slurm on nodes whose image does not have it", {
-      faults,
+      errors,
       hint: "add the packages to the image's definition in images.d",
     });
   }

@@ -24,7 +24,7 @@ export async function startTpm(paths: LabPaths, files: MachinePaths): Promise<Pr
   while (!existsSync(files.tpmSocket)) {
     if (!isRunning(process) || performance.now() > deadline) {
       throw new AppError("environment", "the software TPM failed to start", {
-        faults: [{ path: [files.log], message: lastLines(files.log, 5) || "swtpm printed no output" }],
+        errors: [{ path: [files.log], message: lastLines(files.log, 5) || "swtpm printed no output" }],
       });
     }
     await sleep(20);

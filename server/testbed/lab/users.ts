@@ -52,7 +52,7 @@ export async function labAddUser(name: string, user: string, context: Context): 
   openState(paths);
   if (!/^[a-z_][a-z0-9_-]{0,31}$/.test(user)) {
     const message = `${JSON.stringify(user)}: expected up to 32 lower-case letters, digits, hyphens and underscores, starting with a letter`;
-    throw new AppError("invalid", "invalid user name", { faults: [{ path: ["user"], message }] });
+    throw new AppError("invalid", "invalid user name", { errors: [{ path: ["user"], message }] });
   }
   if (rowOf(paths, user) !== undefined) throw new AppError("conflict", `the lab already has a user ${user}`);
   checkNewHome(paths, user);

@@ -48,7 +48,7 @@ export async function watchUntilUp(
 }
 
 function stopped(paths: LabPaths, options: Waiting, nodes: readonly LabNode[], message: string): AppError {
-  const faults: ValidationError[] = nodes.flatMap(({ name, state }) => {
+  const errors: ValidationError[] = nodes.flatMap(({ name, state }) => {
     const files = machinePaths(paths, name);
     return [
       { path: [name], message: `last state: ${state}` },
@@ -62,7 +62,7 @@ function stopped(paths: LabPaths, options: Waiting, nodes: readonly LabNode[], m
     ? `provision lab console${flag} ${first}; then provision lab down${flag}`
     : `provision lab up${flag} --keep, which keeps the failed lab for debugging`;
   return new AppError("unavailable", `${nodes.map(({ name }) => name).join(", ")} ${message}`, {
-    faults,
+    errors,
     hint,
   });
 }

@@ -169,7 +169,7 @@ export function vagrantMachines(
 }
 
 function checkNodes({ nodes }: Description, reserved: readonly string[]): void {
-  const faults = nodes.flatMap(({ name, ip, macs }) =>
+  const errors = nodes.flatMap(({ name, ip, macs }) =>
     [
       reserved.includes(name)
         ? `is the name of ${name === headName ? "the head" : "a member"}; rename the node`
@@ -180,8 +180,8 @@ function checkNodes({ nodes }: Description, reserved: readonly string[]): void {
         : undefined,
     ].flatMap((message) => (message === undefined ? [] : [{ path: ["nodes", name], message }])),
   );
-  if (faults.length > 0)
-    throw new AppError("invalid", "the cluster file cannot be used with Vagrant", { faults });
+  if (errors.length > 0)
+    throw new AppError("invalid", "the cluster file cannot be used with Vagrant", { errors });
 }
 
 function nodeOf({ name, ip, hardware }: WantedMachine, index: number): VagrantNode {

@@ -121,14 +121,14 @@ export class JobRuleUseCases {
         const { phase, bootId } = deps.tracker.stateOf(node);
         const fallback = deps.jobRules.fallbackOf(node.id);
         const isWaiting = phase === "up" && deps.jobRules.of(node.id).rebooting !== undefined;
-        const obstacle = isWaiting ? deps.nextBoots.lastProblem(node)?.summary : undefined;
+        const problem = isWaiting ? deps.nextBoots.lastProblem(node)?.summary : undefined;
         const ownSystem = possibleOwnSystemOf(deps, node);
         return {
           name: node.name,
           phase,
           ...(bootId === undefined ? {} : { bootId }),
           ...(fallback === undefined ? {} : { fallback }),
-          ...(obstacle === undefined ? {} : { obstacle }),
+          ...(problem === undefined ? {} : { obstacle: problem }),
           ...(ownSystem === undefined ? {} : { ownSystem }),
           ...jobsOfNode(deps, node),
         };

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import { lstatSync, mkdirSync, realpathSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { obstaclesToAgent, stateArea } from "../../state/store/head-areas.ts";
-import { refuseObstacles, release, survey } from "../../base/os/ownership.ts";
+import { foreignFilesForAgent, stateArea } from "../../state/store/head-areas.ts";
+import { refuseForeignFiles, release, survey } from "../../base/os/ownership.ts";
 import type { Config } from "../../state/config/config.ts";
 import { programsLink } from "../../state/store/head-files.ts";
 import { orUndefined } from "../../base/lib/errors.ts";
@@ -11,7 +11,7 @@ import type { Launch } from "../../base/os/program.ts";
 import { pinnedNode } from "../../paths.ts";
 
 /** The agent's two bundles, and the path of the mexec binary or the reason why there is none. */
-type Programs = { head: Uint8Array; migration: Uint8Array; native?: string; fault?: string };
+type Programs = { head: Uint8Array; migration: Uint8Array; native?: string; error?: string };
 
 export type LaunchDeps = {
   config: Pick<Config, "address" | "socket" | "stateDirectory">;
@@ -42,12 +42,12 @@ export function versionOf({ head, migration, native }: Programs, exports: readon
 export async function prepareLaunch(deps: LaunchDeps): Promise<Launch> {
   const { config, exports, searchPath } = deps;
   const programs = await deps.programs();
-  const { native, head, migration, fault } = programs;
-  if (native === undefined) throw new Error(fault ?? "the mexec binary is not available");
+  const { native, head, migration, error } = programs;
+  if (native === undefined) throw new Error(error ?? "the mexec binary is not available");
   const program = join(dirname(native), "head.mjs");
   writeFileSync(program, head);
   writeFileSync(join(dirname(native), "migration.mjs"), migration);
-  refuseObstacles(obstaclesToAgent(config));
+  refuseForeignFiles(foreignFilesForAgent(config));
   linkBesideSocket(dirname(native), deps);
   rmSync(controlSocket(config), { force: true });
   return {
@@ -76,7 +76,7 @@ function linkBesideSocket(directory: string, { config, log }: LaunchDeps): void 
     const isCopy = lstatSync(link, { throwIfNoEntry: false })?.isDirectory() === true;
     if (isCopy) {
       const copy = { ...stateArea(link), isSelfEvident: true };
-      refuseObstacles(survey(copy).foreign);
+      refuseForeignFiles(survey(copy).foreign);
       release(copy);
     } else rmSync(link, { force: true });
     symlinkSync(directory, link);

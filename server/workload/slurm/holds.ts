@@ -63,7 +63,7 @@ export function holderOf(node: SlurmNodeDetails, seen?: SeenHold, wanted?: strin
 }
 
 /** Returns why a node's state in Slurm forbids a power cycle. Provision's own drains, and Slurm's reactions to a silence, do not. */
-export function powerObstacle(node: SlurmNodeDetails | undefined): string | undefined {
+export function powerRefusal(node: SlurmNodeDetails | undefined): string | undefined {
   if (node === undefined) return undefined;
   const flag = node.flags.find((each) => /^(?:power(?:ed|ing)?_|reboot|maint)/.test(each));
   if (flag !== undefined) return `its state in Slurm is ${flag}`;

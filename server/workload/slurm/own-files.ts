@@ -3,7 +3,14 @@ import { readdir, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { removeTree, TreeRemovalError } from "../../../common/remove-tree.ts";
 import { errnoOf } from "../../base/lib/errors.ts";
-import { claim, isClaimed, obstaclesIn, refuseObstacles, release, survey } from "../../base/os/ownership.ts";
+import {
+  claim,
+  isClaimed,
+  foreignFilesIn,
+  refuseForeignFiles,
+  release,
+  survey,
+} from "../../base/os/ownership.ts";
 import { slurmRuntimeArea, stateArea } from "../../state/store/head-areas.ts";
 import { queueFiles } from "../../state/store/head-files.ts";
 import type { SlurmLayout } from "./layout.ts";
@@ -17,7 +24,7 @@ export function checkOwnDirectories({ state, runtime, accounting }: SlurmLayout,
     ...(use.controller === undefined ? [stateArea(state)] : []),
     ...(use.accounting === true ? [stateArea(dirname(accounting.dumps))] : []),
   ];
-  refuseObstacles(areas.flatMap((area) => obstaclesIn(area)));
+  refuseForeignFiles(areas.flatMap((area) => foreignFilesIn(area)));
 }
 
 /** @throws AppError("conflict") if a new cluster would take over another one's queue, or one that `slurm disable` had to keep */
@@ -28,7 +35,7 @@ export async function checkNewQueue({ state, queue, localQueue }: SlurmLayout): 
   // In `slurmDirectory`, `slurm disable` leaves the site's files, such as a JWT key.
   const isInTheWay = (name: string): boolean =>
     queue === localQueue ? name !== "lost+found" : queueFiles.test(name);
-  refuseObstacles(names.filter(isInTheWay).map((name) => join(queue, name)));
+  refuseForeignFiles(names.filter(isInTheWay).map((name) => join(queue, name)));
 }
 
 /** @throws AppError("conflict") if foreign files are in the way */

@@ -38,15 +38,15 @@ export async function checkSlurmSite(
   { cluster, catalog }: Deps,
   proposed: Directory,
   changed: readonly string[],
-): Promise<{ faults: ValidationError[]; warnings: string[] }> {
+): Promise<{ errors: ValidationError[]; warnings: string[] }> {
   const { layout, head, pinned } = cluster;
   const site = cluster.site(proposed);
-  if (typeof site === "string") return { faults: [{ path: ["Slurm's files"], message: site }], warnings: [] };
+  if (typeof site === "string") return { errors: [{ path: ["Slurm's files"], message: site }], warnings: [] };
   const others = changed.filter((path) => path !== "slurm.conf" && proposed.siteFiles().has(path));
   const warnings = others.length === 0 ? [] : [`not checked until Slurm loads them: ${others.join(", ")}`];
-  const unchecked = (warning: string) => ({ faults: [], warnings: [...warnings, warning] });
+  const unchecked = (warning: string) => ({ errors: [], warnings: [...warnings, warning] });
   const isRelevant = cluster.runsController || proposed.siteFiles().has("slurm.conf");
-  if (!isRelevant || !changed.includes("slurm.conf") || site.conf === "") return { faults: [], warnings };
+  if (!isRelevant || !changed.includes("slurm.conf") || site.conf === "") return { errors: [], warnings };
   if (cluster.setup?.controller !== undefined)
     return unchecked("slurm.conf has no effect on an existing controller");
 
@@ -58,7 +58,7 @@ export async function checkSlurmSite(
     candidates.map(({ name }) => name),
     members.map(({ name }) => name),
   );
-  if (names.length > 0) return { faults: names, warnings };
+  if (names.length > 0) return { errors: names, warnings };
   const references = new Set(candidates.map((node) => cluster.imageOf(node, proposed)));
   const ofNodes = [...references].flatMap((each) => catalog.find(each, hostArchitecture) ?? []);
   const image = headImages(pinned, [...findPinned(pinned, catalog), ...ofNodes])?.controller;
@@ -71,13 +71,13 @@ export async function checkSlurmSite(
     hardware: undefined,
     parameters: effectiveSettings(node, proposed).slurm?.parameters ?? [],
   }));
-  const faults = await firstRejectedLine(site.conf, (text) =>
+  const errors = await firstRejectedLine(site.conf, (text) =>
     // This message names a line of the temporary file.
     syntaxError(layout, image, slurmConf({ head, nodes, site: text })).then((error) =>
       error?.replace(/^Parse error in file .*/, "expected Key=Value"),
     ),
   );
-  return { faults: [...faults, ...pluginErrors(site.conf, [image, ...ofNodes])], warnings };
+  return { errors: [...errors, ...pluginErrors(site.conf, [image, ...ofNodes])], warnings };
 }
 
 /** Finds the line by bisection, because many of Slurm's errors have none. */

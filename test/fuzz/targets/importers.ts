@@ -76,9 +76,9 @@ export const importerTargets: readonly FuzzTarget[] = (Object.keys(formats) as F
     try {
       const text = decodeText(bytes, "input", { exact: false });
       const { description } = importTexts(text, { format, others: { "/in/other": text } });
-      const { faults } = readCluster(writeCluster(description, { secrets: true }), "cluster.yaml");
+      const { errors } = readCluster(writeCluster(description, { secrets: true }), "cluster.yaml");
       assert.deepEqual(
-        faults.filter(({ message }) => !message.startsWith("the import could not read")),
+        errors.filter(({ message }) => !message.startsWith("the import could not read")),
         [],
       );
       const claims = description.nodes.flatMap(({ name, macs, ip }) => [

@@ -129,7 +129,7 @@ function accepted<T>(validate: () => T): T | undefined {
     return validate();
   } catch (error) {
     if (!(error instanceof AppError) || error.code !== "invalid") throw error;
-    assert.ok(error.faults.length > 0);
+    assert.ok(error.errors.length > 0);
     return undefined;
   }
 }

@@ -121,9 +121,9 @@ export const nodeSettings: FuzzTarget = {
     if ("option" in read) {
       const again = readOptionText(optionText(read.option));
       const plain = ({ code, value }: DhcpOption): string => `${code} ${Buffer.from(value).toString("hex")}`;
-      assert.equal("option" in again ? plain(again.option) : again.fault, plain(read.option));
+      assert.equal("option" in again ? plain(again.option) : again.error, plain(read.option));
     } else {
-      assert.ok(read.fault.length > 0);
+      assert.ok(read.error.length > 0);
     }
     parseUuid(text);
     const id = parseClientId(text);

@@ -97,7 +97,7 @@ export class DhcpLoad {
     this.#port = await openDatagramPort(
       { device, address: relay, port: 67 },
       // A server that has just been killed: the next one will answer.
-      { onDatagram: (bytes) => this.#receive(bytes), onError: () => undefined, onSendFault: () => undefined },
+      { onDatagram: (bytes) => this.#receive(bytes), onError: () => undefined, onSendError: () => undefined },
     );
     this.#startedAtMs = performance.now();
     this.#timer = setInterval(() => this.#beginDue(), 1);

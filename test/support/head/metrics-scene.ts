@@ -139,6 +139,6 @@ export async function fillMetrics(core: Core): Promise<void> {
       { ...lease, ip: "10.9.0.201" as Ipv4, expiresAtMs: startMs },
       { ...lease, ip: "10.9.0.2" as Ipv4, expiresAtMs: startMs + 86_400_000 },
     ],
-    faults: () => [],
+    bootProblems: () => [],
   });
 }

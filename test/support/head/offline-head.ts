@@ -42,7 +42,7 @@ export function offlineHead(t: TestContext): OfflineHead {
       const error = await run(...words).catch((thrown: unknown) => thrown);
       if (!(error instanceof AppError))
         throw new Error(`${words.join(" ")} gave no AppError`, { cause: error });
-      return [error.message, ...error.faults.map(({ message }) => message), error.hint].join("\n");
+      return [error.message, ...error.errors.map(({ message }) => message), error.hint].join("\n");
     },
     nodeNames: async () =>
       (await json<{ nodes: { name: string }[] }>("list-nodes")).nodes.map(({ name }) => name),

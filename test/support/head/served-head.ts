@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { createApi } from "../../../server/admin/api/server.ts";
-import { describeError } from "../../../server/cli/output/problem.ts";
+import { describeError } from "../../../server/cli/output/errors.ts";
 import { loadConfig } from "../../../server/state/config/load.ts";
 import { type Core, openCore } from "../../../server/wiring/core.ts";
 import { silentLog } from "../../../server/base/lib/log.ts";

@@ -129,7 +129,7 @@ const options = fc
     texts
       .map((text) => {
         const read = readOptionText(text);
-        if ("fault" in read) throw new Error(read.fault);
+        if ("error" in read) throw new Error(read.error);
         return { code: read.option.code, value: Uint8Array.from(read.option.value) };
       })
       .sort((one, other) => one.code - other.code),

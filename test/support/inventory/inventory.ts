@@ -12,7 +12,7 @@ import type {
   UpdateNodesText,
 } from "../../../server/state/inventory/request-text.ts";
 import type { Described } from "../../../server/state/inventory/former.ts";
-import { inventoryFaults, type Proposed } from "../../../server/state/inventory/validate/inventory.ts";
+import { inventoryErrors, type Proposed } from "../../../server/state/inventory/validate/inventory.ts";
 import type { ValidationError } from "../../../server/base/lib/errors.ts";
 import type { Ipv4 } from "../../../server/base/lib/ipv4.ts";
 import type { Mac } from "../../../server/base/lib/mac.ts";
@@ -64,7 +64,7 @@ export function inventoryCommands({ nodes, groups, cluster }: InventoryUseCases)
     setGroup: (flags: GroupText, by = testAuthor) =>
       saveGroupFromFlags(flags, (request) => groups.update(request, by)),
     removeGroup: (request: RemoveGroupRequest, by = testAuthor) => flagResponse(groups.remove(request, by)),
-    faults: async () => storedErrors(await cluster.check()),
+    errors: async () => storedErrors(await cluster.check()),
     plan: (desired: Described) => withFlagWording(cluster.plan(desired)),
     apply: (desired: Described, options: Omit<RollbackRequest, "to">, by = testAuthor) =>
       withFlagWording(cluster.apply(desired, options, by)),
@@ -82,7 +82,7 @@ export async function openInventory(
     site?: Site;
     makeSshHostKey?: () => SshHostKey;
     historyLimits?: HistoryLimits;
-    renderFaults?: InventoryDeps["renderFaults"];
+    renderErrors?: InventoryDeps["renderErrors"];
   } = {},
 ): Promise<{
   inventory: TestInventory;
@@ -103,7 +103,7 @@ export async function openInventory(
     removedMachines,
     directory,
     history,
-    renderFaults: options.renderFaults ?? (async () => []),
+    renderErrors: options.renderErrors ?? (async () => []),
     isUp: (node) => options.up?.includes(node.name) === true,
     view: () => ({
       directory,
@@ -149,5 +149,5 @@ export function discoveredMachine(mac: string, firstSeenMs: number): DiscoveredM
 
 /** Returns the errors in the groups and the effective settings of an inventory. */
 export function validateInventory(proposed: Proposed): ValidationError[] {
-  return atOnce(inventoryFaults(proposed));
+  return atOnce(inventoryErrors(proposed));
 }

@@ -66,7 +66,7 @@ async function openHead(t: TestContext, state: string, config: string, world: Wo
     headProblem: () => world.headProblem,
     responding: async (nodes) =>
       new Set(nodes.filter(({ name }) => world.responding.has(name)).map(({ id }) => id)),
-    slurmObstacle: async ({ name }) => world.slurm.get(name),
+    slurmRefusal: async ({ name }) => world.slurm.get(name),
     heardAgoMs: ({ name }) => agoMs(world, world.heardMs.get(name)),
     clock: { nowMs: () => world.nowMs },
   });
@@ -78,7 +78,7 @@ async function openHead(t: TestContext, state: string, config: string, world: Wo
     components: () => [],
     leaseHolder: () => undefined,
     leases: () => [],
-    faults: () => [],
+    bootProblems: () => [],
   };
   core.setRunning({ ...running, powerCycles: cycles });
   cycles.advance();

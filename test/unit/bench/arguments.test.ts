@@ -21,7 +21,7 @@ test("trees are chosen as suites are", () => {
   const run = { only: ["mpmake"], quick: true, json: false, trees: ["lua", "linux"] };
   const words = ["--only", "mpmake", "--quick", "--trees", "linux,lua"];
   assert.deepEqual(parseArguments(words), { kind: "run", run });
-  assert.deepEqual(parseArguments(["--trees=plan9"]), { kind: "faults", faults: ["unknown tree plan9"] });
+  assert.deepEqual(parseArguments(["--trees=plan9"]), { kind: "errors", errors: ["unknown tree plan9"] });
 });
 
 test("roots, machines and rounds can be chosen", () => {
@@ -30,29 +30,29 @@ test("roots, machines and rounds can be chosen", () => {
     kind: "run",
     run,
   });
-  const faults = ["--rounds expects a number from 1 to 9999", "unknown root ram"];
-  assert.deepEqual(parseArguments(["--rounds", "0", "--roots=ram"]), { kind: "faults", faults });
+  const errors = ["--rounds expects a number from 1 to 9999", "unknown root ram"];
+  assert.deepEqual(parseArguments(["--rounds", "0", "--roots=ram"]), { kind: "errors", errors });
 });
 
 test("the sizes of the changes suite can be chosen", () => {
   const run = { only: suites, quick: false, json: false, sizes: [30, 300] };
   assert.deepEqual(parseArguments(["--sizes", "30,300"]), { kind: "run", run });
   for (const value of ["", "30,", "0", "1e3"])
-    assert.equal(parseArguments(["--sizes", value]).kind, "faults");
+    assert.equal(parseArguments(["--sizes", value]).kind, "errors");
 });
 
 test("the images of the takeover suite can be chosen", () => {
   const run = { only: suites, quick: false, json: false, images: ["debian-13"] };
   assert.deepEqual(parseArguments(["--images", "debian-13"]), { kind: "run", run });
-  assert.deepEqual(parseArguments(["--images=plan9"]), { kind: "faults", faults: ["unknown image plan9"] });
+  assert.deepEqual(parseArguments(["--images=plan9"]), { kind: "errors", errors: ["unknown image plan9"] });
 });
 
 test("every error is told at once", () => {
   assert.deepEqual(parseArguments(["--fast", "--only", "dhcp,ftp"]), {
-    kind: "faults",
-    faults: ["unknown option --fast", "unknown suite ftp"],
+    kind: "errors",
+    errors: ["unknown option --fast", "unknown suite ftp"],
   });
-  assert.equal(parseArguments(["--only"]).kind, "faults");
+  assert.equal(parseArguments(["--only"]).kind, "errors");
 });
 
 test("help wins", () => {

@@ -77,11 +77,11 @@ test("a secret binary file is hidden, survives an export without secrets, and ca
 
 test("a cluster file can use the !!binary tag and wrapped Base64", () => {
   for (const content of ["!!binary AP8BAg==", '{base64: "AP8B\\nAg==\\n"}']) {
-    const { description, faults } = readCluster(
+    const { description, errors } = readCluster(
       `version: 1\nnodes: {n1: {settings: {files: {/etc/k: {content: ${content}}}}}}`,
       "c.yaml",
     );
-    assert.deepEqual(faults, []);
+    assert.deepEqual(errors, []);
     assert.deepEqual(
       [...contentBytes(description.nodes[0]?.settings?.files?.["/etc/k"]?.content ?? "")],
       [0, 255, 1, 2],

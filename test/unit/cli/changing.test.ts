@@ -167,7 +167,7 @@ describe("commands that change something", { concurrency: 2 }, () => {
       },
     ];
     const refusal = new AppError("invalid", "cannot add n2", {
-      faults: errors,
+      errors,
       reason: { code: "invalid-values" },
     });
     const head = await fakeHead(context, { "POST /api/v1/nodes": refusal });
@@ -288,11 +288,11 @@ describe("errors from the head", { concurrency: 2 }, () => {
   ] as const;
   for (const { code, exit } of cases) {
     it(`${code}: prints one line per error and the hint, with exit status ${exit}`, async (context) => {
-      const faults = [
+      const errors = [
         { path: ["ip"], message: "10.9.0.201 lies in the pool" },
         { path: ["macs", "0"], message: "52:54:00:00:00:01 is n001's" },
       ];
-      const refusal = new AppError(code, "2 values are wrong", { faults, hint: "provision list-nodes" });
+      const refusal = new AppError(code, "2 values are wrong", { errors, hint: "provision list-nodes" });
       const head = await fakeHead(context, { "POST /api/v1/nodes": refusal });
       const { status, stdout, stderr } = await provision(["add-node", "n1", "--config", head.config]);
       assert.equal(stdout, "");
@@ -312,7 +312,7 @@ describe("errors from the head", { concurrency: 2 }, () => {
       "invalid",
       'malformed node range: expected a number, found "]" at character 3',
       {
-        faults: [{ path: ["range"], message: "n[]\n  ^" }],
+        errors: [{ path: ["range"], message: "n[]\n  ^" }],
         hint: "provision help ranges",
       },
     );

@@ -89,7 +89,7 @@ describe("provision plan", () => {
 
   it("prints every error with its line and column, and exits with status 2", async (t) => {
     const refusal = new AppError("invalid", "c.yaml has 2 errors", {
-      faults: [
+      errors: [
         { source: "c.yaml:3:5", path: [], message: "one" },
         { source: "c.yaml:4:5", path: [], message: "two" },
       ],

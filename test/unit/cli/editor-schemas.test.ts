@@ -87,7 +87,7 @@ test("the spellings that Provision accepts are accepted", () => {
     ].map(node),
   ])
     assert.deepEqual(
-      [readCluster(text, "c.yaml", sources).faults, errorsOf("cluster", text)],
+      [readCluster(text, "c.yaml", sources).errors, errorsOf("cluster", text)],
       [[], []],
       text,
     );

@@ -96,8 +96,8 @@ export async function fakeHead(context: TestContext, responses: Responses): Prom
   }
   app.use(() => assert.fail("the test has no response for this route"));
   app.use(((error: unknown, { method, url }, response, _next) => {
-    const faults = error instanceof AppError ? error.faults.map(formatError) : [];
-    const violation = [`fake head: ${method} ${url}: ${messageOf(error)}`, ...faults].join("\n");
+    const errors = error instanceof AppError ? error.errors.map(formatError) : [];
+    const violation = [`fake head: ${method} ${url}: ${messageOf(error)}`, ...errors].join("\n");
     violations.push(violation);
     sendProblemDetails(response.status(500), new AppError("internal", violation));
   }) satisfies express.ErrorRequestHandler);

@@ -96,7 +96,7 @@ describe("values of init", () => {
       () => valuesOf({ interface: "eth1" }, undefined),
       (error: unknown) => {
         assert.ok(error instanceof AppError && error.code === "invalid");
-        assert.deepEqual(error.faults.map(errorLocation), ["--address", "--subnet", "--pool"]);
+        assert.deepEqual(error.errors.map(errorLocation), ["--address", "--subnet", "--pool"]);
         return true;
       },
     );

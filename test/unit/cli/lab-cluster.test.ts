@@ -17,8 +17,8 @@ const plan = (text: string, more: Partial<Parameters<typeof planClusterLab>[2]> 
   planClusterLab(text, "cabinet.yaml", { memoryMiB: 512, cpus: 1, availableMiB: 1e6, ...more });
 
 test("the cabinet is sound: sixteen nodes of six ports, eight of them with three disks", () => {
-  const { description, faults } = readCluster(cabinet, "cabinet.yaml");
-  assert.deepEqual(faults, []);
+  const { description, errors } = readCluster(cabinet, "cabinet.yaml");
+  assert.deepEqual(errors, []);
   const nodes = description.nodes as readonly ClusterNode[];
   assert.equal(nodes.length, 16);
   const subnet = parseSubnet("10.77.0.0/24") ?? assert.fail();
@@ -68,7 +68,7 @@ test("a file with errors is refused with all of them, before anything is made", 
   const wrong = `version: 1\nnodes:\n  n001: { macs: [nonsense], color: blue }\n`;
   assert.throws(
     () => plan(wrong),
-    (error) => error instanceof AppError && error.code === "invalid" && (error.faults?.length ?? 0) >= 2,
+    (error) => error instanceof AppError && error.code === "invalid" && (error.errors?.length ?? 0) >= 2,
   );
 });
 

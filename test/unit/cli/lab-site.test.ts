@@ -61,6 +61,6 @@ test("Slurm is not enabled on an image that lacks it", async () => {
       Promise.resolve(dryRun === true ? { images } : assert.fail("enabled")),
   };
   await assert.rejects(enableSlurm(head, ["n1"]), {
-    faults: [{ path: ["work"], message: "lacks the packages munge, slurmd" }],
+    errors: [{ path: ["work"], message: "lacks the packages munge, slurmd" }],
   });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { describeError } from "../../../server/cli/output/problem.ts";
+import { describeError } from "../../../server/cli/output/errors.ts";
 import { parseConfig } from "../../../server/state/config/load.ts";
 import { readSettings } from "../../../server/state/model/settings/settings.ts";
 import { headDirectory } from "./fake-head.ts";
@@ -36,7 +36,7 @@ describe("a setting at its limit is accepted, and the error for a longer one nam
     it(name, () => {
       assert.ok("settings" in readSettings(settings(limit)));
       const read = readSettings(settings(limit + 1));
-      assert.match("faults" in read ? (read.faults[0]?.message ?? "") : "accepted", named(limit));
+      assert.match("errors" in read ? (read.errors[0]?.message ?? "") : "accepted", named(limit));
     });
 });
 

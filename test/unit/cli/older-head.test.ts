@@ -17,7 +17,7 @@ const cases = {
     reason: { code: "unknown-route" },
   }),
   "lacks a field": new AppError("invalid", "the request is malformed", {
-    faults: [{ path: ["architecture"], message: "is not a known field" }],
+    errors: [{ path: ["architecture"], message: "is not a known field" }],
   }),
 };
 

@@ -4,7 +4,7 @@ import { formatBytes } from "../../../common/sizes.ts";
 import { type Column, renderFields, renderTable } from "../../../common/table.ts";
 import { AppError } from "../../../server/base/lib/errors.ts";
 import { formatAge, formatDuration } from "../../../common/time.ts";
-import { describeError, exitStatusOfError } from "../../../server/cli/output/problem.ts";
+import { describeError, exitStatusOfError } from "../../../server/cli/output/errors.ts";
 import { createProgressReport } from "../../../server/cli/output/progress.ts";
 import { createTerminal, type Streams } from "../../../server/cli/output/terminal.ts";
 
@@ -187,7 +187,7 @@ describe("progress", () => {
 describe("errors", () => {
   it("are told with every error, a drawing as it is, and the hint", () => {
     const error = new AppError("invalid", "2 errors", {
-      faults: [
+      errors: [
         { path: ["--ip"], message: "taken" },
         { path: ["range"], message: "n[\n  ^" },
         { path: ["n001"], message: "the end of its log:\none\ntwo" },

@@ -41,7 +41,7 @@ test("commands use a remote head with the role of their token", async (t) => {
   await provisionOrThrow(["add-node", "n[1-2]", "--mac", "52:54:00:00:00:01+"], admin);
   assert.match(await run("history"), /alice \(token\) +add-node/);
   await assert.rejects(provisionOrThrow(["set-node", "n1", "--ip", "10.9.0.1"], admin), {
-    faults: [{ path: ["--ip"], message: "10.9.0.1 is the head's own address" }],
+    errors: [{ path: ["--ip"], message: "10.9.0.1 is the head's own address" }],
   });
   const reads = [
     ["list-nodes", "--json"],

@@ -106,14 +106,14 @@ test("each error is reported with its file and line, and nothing changes", async
       "images.d/work/image.yaml": "from: debian-13\npackges: []\n",
     }),
   );
-  for (const fault of [
+  for (const error of [
     /motd\.hbs:2: .*nmae/,
     /a\.hbs:3: /,
     /slurm\.conf:2: SlurmUser/,
     / images\.d\/work\/image\.yaml:2 packges/,
   ])
-    assert.match(all, fault);
-  for (const [path, content, fault] of [
+    assert.match(all, error);
+  for (const [path, content, error] of [
     ["slurm.conf", "\nPartitionName=a \\\n Nodes=n[1-2]\n", /slurm\.conf:2: Slurm has no compute node n2/],
     ["slurmdbd.conf", "DbdPort=1\n", /slurmdbd\.conf:1: DbdPort/],
     ["slurmctld.d/passwd", "", /slurmctld\.d\/passwd: Provision generates/],
@@ -125,12 +125,12 @@ test("each error is reported with its file and line, and nothing changes", async
     const { siteFiles: entries } = await readSite(
       writeSiteFiles(site, { ...siteVersion(2), [path]: content }),
     );
-    const { faults } = await withCore(({ useCases: { sitePlanner }, directory }) => {
+    const { errors } = await withCore(({ useCases: { sitePlanner }, directory }) => {
       const proposal = sitePlanner.propose({ entries, merge: false });
       const present: Directory = directory;
       return sitePlanner.review(proposal, { ...present, siteFiles: () => proposal.files });
     });
-    assert.match(faults.map(formatError).join(), fault);
+    assert.match(errors.map(formatError).join(), error);
   }
   writeSiteFiles(site, { "templates/motd.hbs": "\n<<<<<<< a\n=======\n>>>>>>> b\n" });
   assert.match(await refusal("apply", site), /motd\.hbs:2: .*merge conflict/);
@@ -323,7 +323,7 @@ test("the head refuses paths that are not part of a site", async (t) => {
       ];
       assert.throws(
         () => useCases.sitePlanner.propose({ entries: siteFiles, merge: false }),
-        ({ faults }) => faults[0].source === path,
+        ({ errors }) => errors[0].source === path,
       );
     }
   });

@@ -5,7 +5,7 @@ import { type TestContext, test } from "node:test";
 import { clusterFile } from "../../../server/admin/use-cases/cluster.ts";
 import { readSite } from "../../../server/cli/site-directory.ts";
 import { AppError, formatError } from "../../../server/base/lib/errors.ts";
-import { checkFaults, readCluster } from "../../../server/state/inventory/file/read-cluster.ts";
+import { throwIfInvalid, readCluster } from "../../../server/state/inventory/file/read-cluster.ts";
 import { readSettings } from "../../../server/state/model/settings/settings.ts";
 import { offlineHead } from "../../support/head/offline-head.ts";
 import { temporaryDirectory } from "../../support/general/temporary.ts";
@@ -23,8 +23,8 @@ function siteOf(t: TestContext) {
   const read = async (files: string) => {
     describe(files);
     const { text, file, sources } = await readSite(site);
-    const { description, faults, warnings } = readCluster(text, file, sources);
-    checkFaults(file, faults);
+    const { description, errors, warnings } = readCluster(text, file, sources);
+    throwIfInvalid(file, errors);
     return { files: description.nodes[0]?.settings?.files, warnings };
   };
   return { site, write, describe, read };
@@ -94,7 +94,7 @@ test("a reference that cannot be used is an error with its line and cause", asyn
     const error = await read(files).catch((thrown: unknown) => thrown);
     assert.ok(error instanceof AppError, files);
     assert.match(
-      error.faults.map(formatError).join("\n"),
+      error.errors.map(formatError).join("\n"),
       new RegExp(`^\\S+cluster.yaml:5:.*${message.source}.*$`),
     );
   }
@@ -105,8 +105,8 @@ test("the head does not open a reference that comes without its file", async (t)
   write("motd", "on the head");
   for (const from of ["motd", join(site, "motd")]) {
     const text = `version: 1\ngroups: {a: {settings: {files: {/a: {from: ${from}}}}}}`;
-    assert.match(readCluster(text, join(site, "cluster.yaml")).faults[0]?.message ?? "", /was not sent/);
-    assert.ok("faults" in readSettings({ files: { "/a": { from } } }));
+    assert.match(readCluster(text, join(site, "cluster.yaml")).errors[0]?.message ?? "", /was not sent/);
+    assert.ok("errors" in readSettings({ files: { "/a": { from } } }));
   }
 });
 

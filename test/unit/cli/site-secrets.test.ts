@@ -28,10 +28,10 @@ async function read(
   }
   for (const [name, mode] of Object.entries<number>(modes)) chmodSync(join(site, name), mode);
   const { text, file, sources } = await readSite(site);
-  const { description, faults, warnings } = readCluster(text, file, sources);
-  const errors = faults.map(({ message }) => message).join("\n");
+  const { description, errors: details, warnings } = readCluster(text, file, sources);
+  const errors = details.map(({ message }) => message).join("\n");
   assert.ok(!errors.includes(password), errors);
-  return { settings: description.nodes[0]?.settings, errors, faults, warnings };
+  return { settings: description.nodes[0]?.settings, errors, details, warnings };
 }
 
 test("the leftovers of editors and merges are not installed", async (t) => {
@@ -139,10 +139,10 @@ test("a file that is locked, not fetched or in conflict is refused", async (t) =
     ["version https://git-lfs.github.com/spec/v1\n", /LFS pointer/, unavailable],
     [`a\n<<<<<<< HEAD\n${password}\n=======\nb\n>>>>>>> topic\n`, /etc\/a:2 has the markers/],
   ]) {
-    const { errors, faults } = await read(t, withFiles("/etc/a: {secret: true}"), { "etc/a": text });
+    const { errors, details } = await read(t, withFiles("/etc/a: {secret: true}"), { "etc/a": text });
     assert.match(errors, message);
     assert.deepEqual(
-      faults.map(({ reason }) => reason?.code),
+      details.map(({ reason }) => reason?.code),
       [code],
     );
   }

@@ -57,6 +57,63 @@ test("the sources, scripts and templates use no retired term", () => {
   );
 });
 
+/** Returns the TypeScript files of the product, each with its code without comments. */
+function sourceCode(): { file: string; code: string }[] {
+  return globSync("{agent,common,server}/**/*.ts", { cwd: root }).map((file) => ({
+    file,
+    code: readFileSync(join(root, file), "utf8").replaceAll(/^\s*(?:\/\/|\/?\*).*$/gm, ""),
+  }));
+}
+
+/** These files read or write the released fields `fault`, `faults` and `obstacle`. */
+const filesWithReleasedFields = [
+  "agent/membership/reboot-order.ts",
+  "agent/reboot/restart.ts",
+  "common/contract.ts",
+  "common/next-boot.ts",
+  "server/admin/api/routes/head.ts",
+  "server/admin/doctor/head-checks.ts",
+  "server/cli/commands/nodes/reboot.ts",
+  "server/cli/commands/nodes/rollout-report.ts",
+  "server/netboot/http/error-handler.ts",
+  "server/nodes/rollouts/fast-reboots.ts",
+  "server/standby/channel.ts",
+  "server/state/model/job-rules.ts",
+  "server/state/model/node-reports.ts",
+  "server/state/model/responses/errors.ts",
+  "server/state/model/responses/head.ts",
+  "server/state/model/responses/jobs.ts",
+  "server/wiring/head.ts",
+  "server/wiring/logged-error.ts",
+  "server/workload/jobs/use-cases.ts",
+];
+
+/** In these files a fault is a defect of hardware, or one that the lab injects. Importers keep their own local names. */
+const filesWithFaults =
+  /^(?:agent\/probes\/bonds|common\/kernel-messages|server\/(?:nodes\/power\/|testbed\/lab\/network|cli\/commands\/lab\/lab-(?:network|report)|admin\/import\/))/;
+
+test("names follow the glossary in ARCHITECTURE.md, which has errors, refusals and problems", () => {
+  const found = sourceCode().flatMap(({ file, code }) =>
+    (code.match(/\w*(?:\bfault|Fault|[oO]bstacle)\w*/g) ?? []).flatMap((name) => {
+      const isReleased = /^(?:faults?|obstacle)$/.test(name) && filesWithReleasedFields.includes(file);
+      const isFault =
+        /^faulty$|networkFault/i.test(name) || (/fault/i.test(name) && filesWithFaults.test(file));
+      return isReleased || isFault ? [] : [`${file}: ${name}`];
+    }),
+  );
+  assert.deepEqual([...new Set(found)], []);
+});
+
+test("no two types of problems, refusals, findings or incidents share a name", () => {
+  const declaration = /^(?:export )?(?:type|class) (\w*(?:Problem|Refusal|Finding|Incident)\w*)/gm;
+  const names = sourceCode().flatMap(({ code }) => [...code.matchAll(declaration)].map(([, name]) => name));
+  assert.ok(names.includes("Problem"));
+  assert.deepEqual(
+    names.filter((name, at) => names.indexOf(name) !== at),
+    [],
+  );
+});
+
 test("the README has at most 120 lines", () => {
   const lines = readFileSync(join(root, "README.md"), "utf8").trimEnd().split("\n").length;
   assert.ok(lines <= 120, `README.md has ${lines} lines; move details to docs/`);

@@ -12,7 +12,7 @@ import { siteFileNames } from "../../../state/store/head-files.ts";
 import { backupDirectory } from "../../../state/store/state-files.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { isOneOfTwo } from "../../head.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { checkOutput } from "../../output-file.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { checkAccess } from "./backup-access.ts";

@@ -1,7 +1,7 @@
 import type { PlannedChange, PlanResponse } from "../../../state/model/responses/changes.ts";
 import type { HeadClient } from "../../client.ts";
 import { reportPlan } from "./plan-report.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { Run } from "../../run.ts";
 import { withFlagWording } from "../../../admin/api/inventory-flags.ts";
 import { ask } from "../../prompt.ts";

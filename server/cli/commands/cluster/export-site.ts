@@ -4,7 +4,7 @@ import { AppError } from "../../../base/lib/errors.ts";
 import { listOrEmpty } from "../../../base/os/files.ts";
 import type { SiteFilesResponse } from "../../../state/model/responses/changes.ts";
 import { writeEntries } from "../../../state/site-files/tree.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { checkOutput, writeOutput } from "../../output-file.ts";
 import type { Run } from "../../run.ts";
 

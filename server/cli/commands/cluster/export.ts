@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { writeOutput } from "../../output-file.ts";
 import { fileInventory, scriptInventory } from "./ansible-inventory.ts";
@@ -73,9 +73,9 @@ async function exportForAnsible(run: Run<{ secrets?: boolean }>, file = "-"): Pr
 }
 
 async function asTable(cluster: string): Promise<string> {
-  const { checkFaults, readCluster } = await import("../../../state/inventory/file/read-cluster.ts");
+  const { throwIfInvalid, readCluster } = await import("../../../state/inventory/file/read-cluster.ts");
   const { writeTable } = await import("../../../admin/import/write-table.ts");
-  const { description, faults } = readCluster(cluster, "the inventory");
-  checkFaults("the inventory", faults);
+  const { description, errors } = readCluster(cluster, "the inventory");
+  throwIfInvalid("the inventory", errors);
   return writeTable(description);
 }

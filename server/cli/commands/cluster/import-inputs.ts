@@ -7,7 +7,7 @@ import { type FileSystem, isBackupName, type Source } from "../../../admin/impor
 import { decodeText } from "../../../base/lib/decode-text.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../../base/lib/limits.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { inputName, readInputFile } from "../../text-file.ts";
 
 /** The files of this machine, for includes. Devices and pipes count as unreadable, because reading them might never end. */

@@ -41,7 +41,7 @@ async function answerTo(
 }
 
 function refusal({ message, questions }: UnclearColumns): AppError {
-  const faults = questions.map(({ file, line, text, header, fields }) => ({
+  const errors = questions.map(({ file, line, text, header, fields }) => ({
     source: `${file}:${line}`,
     path: [],
     message: [
@@ -49,7 +49,7 @@ function refusal({ message, questions }: UnclearColumns): AppError {
       ...fields.map((field) => `${flagOf(field, header)}  if it is ${ownerText(field)}`),
     ].join("\n"),
   }));
-  return new AppError("invalid", message, { faults });
+  return new AppError("invalid", message, { errors });
 }
 
 function ownerText(field: ColumnField): string {

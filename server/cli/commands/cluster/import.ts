@@ -199,7 +199,7 @@ function withSelectionHint<T>(convert: () => T): T {
   } catch (error) {
     if (!(error instanceof AppError) || error.reason?.code !== "more-machines-than-names") throw error;
     throw new AppError(error.code, error.message, {
-      faults: error.faults,
+      errors: error.errors,
       hint: "select the machines with --where HEADER=VALUE, or one sheet with --sheet",
     });
   }

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { carryOut, type CarryOutFlags } from "./carry-out.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {

@@ -3,7 +3,7 @@ import { AppError } from "../../../base/lib/errors.ts";
 import type { HandoverResponse, RemovalResponse } from "../../../state/model/responses/heads.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { localCommandError } from "../../head-choice.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { ask } from "../../prompt.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { waitForMembers } from "./members.ts";

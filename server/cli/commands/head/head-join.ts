@@ -10,7 +10,7 @@ import type { HeadsResponse } from "../../../state/model/responses/heads.ts";
 import { headListens } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { localCommandError } from "../../head-choice.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { describeHeads } from "./head-status.ts";
 import { addressFlag, installEtcd, readFromHeads, waitForMembers } from "./members.ts";

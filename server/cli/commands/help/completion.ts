@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { bashCompletion } from "./completion-script.ts";
 import { zshCompletion } from "./zsh-completion.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { Run, CliContext } from "../../run.ts";
 import { briefNodes } from "../../head-lists.ts";
 

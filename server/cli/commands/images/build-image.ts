@@ -125,18 +125,18 @@ async function requestOf({ options }: Run<Options>, name: string): Promise<Build
   const added = await readAddedFiles(options.package ?? [], "--package");
   const removed = await readAddedFiles(options.removePackage ?? [], "--remove-package");
   const fromError = from === undefined ? undefined : baseError(from);
-  const faults = [
+  const errors = [
     ...added.packages
       .filter((entry) => !isPackageName(entry) && !Object.hasOwn(added.files, entry))
       .map((entry) => ({
         path: ["--package"],
         message: `${JSON.stringify(entry)} is not a package name, or a .deb or .rpm file`,
       })),
-    ...added.faults,
-    ...removed.faults,
+    ...added.errors,
+    ...removed.errors,
     ...(fromError === undefined ? [] : [{ path: ["--from"], message: fromError }]),
   ];
-  if (faults.length > 0) throw new AppError("invalid", `cannot build ${name}`, { faults });
+  if (errors.length > 0) throw new AppError("invalid", `cannot build ${name}`, { errors });
   return {
     name,
     from: from === undefined ? undefined : resolveBase(from, "."),

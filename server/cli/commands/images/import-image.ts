@@ -6,7 +6,7 @@ import { isImageName } from "../../../state/model/image-reference.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { addNodeImageFlags, type NodeImageFlags, nodeImageSettings } from "./node-image-flags.ts";
 import { createVersion } from "./new-version.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {

@@ -15,7 +15,7 @@ import {
   parseRegistryMirror,
 } from "../../../state/model/mirrors.ts";
 import { collect } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { Run } from "../../run.ts";
 import { siteConfigFile } from "./image-store.ts";
 

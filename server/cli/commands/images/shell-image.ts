@@ -5,7 +5,7 @@ import { referenceOf } from "../../../state/model/image.ts";
 import { findStored, imageStoreOf } from "./image-store.ts";
 import { addNodeImageFlags, type NodeImageFlags, nodeImageSettings } from "./node-image-flags.ts";
 import { createVersion } from "./new-version.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { CliContext } from "../../run.ts";
 import { ask } from "../../prompt.ts";
 

@@ -8,7 +8,7 @@ import { headsOfStore, isSamePlace } from "../../../nodes/image/store-heads.ts";
 import type { ImageResponse } from "../../../state/model/responses/images.ts";
 import type { UnreadableImage } from "../../../state/model/image.ts";
 import type { LocalOperation } from "../../operation-command.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { Run } from "../../run.ts";
 import { defaultStore } from "./image-store.ts";
 

@@ -13,7 +13,7 @@ import { readConfigText } from "../../../state/config/load.ts";
 import { parseConfigYaml } from "../../../state/config/syntax.ts";
 import type { GroupResponse } from "../../../state/model/responses/nodes.ts";
 import type { HeadClient } from "../../client.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { createTerminal } from "../../output/terminal.ts";
 import { Run } from "../../run.ts";
 import { checksText, runChecks } from "../setup/doctor.ts";

@@ -7,7 +7,7 @@ import type { ArchiveListing } from "../../../admin/bug-report/archive.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { replaceFile } from "../../../base/os/files.ts";
 import { act, collectList, type CommandText, define } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { checkOutput } from "../../output-file.ts";
 import type { CliContext } from "../../run.ts";
 import type { ReportOptions } from "./bug-report-parts.ts";

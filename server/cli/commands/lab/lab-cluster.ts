@@ -1,5 +1,5 @@
 import { foldNames, namesOf } from "../../../../common/fold-names.ts";
-import { checkFaults, readCluster } from "../../../state/inventory/file/read-cluster.ts";
+import { throwIfInvalid, readCluster } from "../../../state/inventory/file/read-cluster.ts";
 import { maxMachines } from "../../../testbed/lab/addresses.ts";
 import { chooseMachines } from "../../../testbed/lab/chosen-machines.ts";
 import { describedHardware } from "../../../testbed/lab/described-hardware.ts";
@@ -49,8 +49,8 @@ export type ClusterLab = {
  * @throws AppError with every validation error in the file
  */
 export function planClusterLab(text: string, file: string, options: ClusterLabOptions): ClusterLab {
-  const { description, faults, warnings } = readCluster(text, file, options.sources);
-  checkFaults(file, faults);
+  const { description, errors, warnings } = readCluster(text, file, options.sources);
+  throwIfInvalid(file, errors);
   const candidates = candidatesOf(description, options);
   const wanted = options.nodes ?? "";
   const isCount = /^\d*$/.test(wanted);

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { CableAction } from "../../../testbed/lab/cables.ts";
 import { onboardModels, portName } from "../../../testbed/lab/hardware.ts";
 import { type CommandText, define, wholeNumber } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { cpuCount, memorySize } from "./hardware-flags.ts";
 import { actOnLab, defineForMachine, labContext } from "./lab-context.ts";
 import type { CliContext } from "../../run.ts";

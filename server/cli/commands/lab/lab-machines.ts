@@ -7,7 +7,7 @@ import { type CommandText, define } from "../../define.ts";
 import { addHardwareFlags, type HardwareOptions, wantedHardware } from "./hardware-flags.ts";
 import { actOnLab, defineForMachine, labContext } from "./lab-context.ts";
 import { labMembers } from "../../../testbed/lab/paths.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { CliContext } from "../../run.ts";
 import { addLabHardwareCommands } from "./lab-hardware.ts";
 import { architectureFlag } from "../images/architecture-flag.ts";

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { platformOf, type WantedPlatforms } from "../../../testbed/lab/firmware.ts";
 import { maxMachines } from "../../../testbed/lab/addresses.ts";
 import type { LabUpOptions } from "../../../testbed/lab/lab.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { type CommandText, define, wholeNumber } from "../../define.ts";
 import {
   acceleratorOption,

@@ -64,8 +64,8 @@ export function checkDefinitions(
   references: readonly string[],
 ): void {
   const needed = neededImages(references, siteFilesOf(siteFiles));
-  const faults = unreadFiles
-    .map((fault) => ({ ...fault, path: [] }))
-    .filter((fault) => affectedItems(fault, needed).length > 0);
-  if (faults.length > 0) throw siteError(faults);
+  const errors = unreadFiles
+    .map((error) => ({ ...error, path: [] }))
+    .filter((error) => affectedItems(error, needed).length > 0);
+  if (errors.length > 0) throw siteError(errors);
 }

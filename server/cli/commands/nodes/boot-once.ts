@@ -12,7 +12,7 @@ import type {
 } from "../../../state/model/responses/one-time-boots.ts";
 import { act, collect, type CommandText, define } from "../../define.ts";
 import { reportChange } from "../../output/changes.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { ask } from "../../prompt.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";

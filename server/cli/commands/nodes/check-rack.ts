@@ -6,7 +6,7 @@ import { rackCheckCsv } from "../../../nodes/rack-check/csv.ts";
 import { rackCheckSummary, uncheckedRows } from "../../../nodes/rack-check/summary.ts";
 import type { RackCheck, RackFinding } from "../../../state/model/responses/rack-check.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import type { CliContext } from "../../run.ts";
 import { writeOutput } from "../../output-file.ts";

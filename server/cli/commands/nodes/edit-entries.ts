@@ -5,7 +5,7 @@ import { AppError } from "../../../base/lib/errors.ts";
 import type { EditRequest, EntriesRequest } from "../../../state/model/requests.ts";
 import type { PlanResponse } from "../../../state/model/responses/changes.ts";
 import { EditedFile } from "../../edited-file.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { ask } from "../../prompt.ts";
 import type { Run } from "../../run.ts";
 import { reportApplied } from "../cluster/carry-out.ts";

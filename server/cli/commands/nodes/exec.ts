@@ -11,7 +11,7 @@ import type { NodeResponse } from "../../../state/model/responses/nodes.ts";
 import { requireProgram } from "../../../base/os/processes.ts";
 import { inNamespace } from "../../../state/host/namespace.ts";
 import { act, type CommandText, define, wholeNumber } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { standardInput } from "./exec-input.ts";
 import { type ExecResult, SshCommand, sshFailed } from "./exec-ssh.ts";

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { readMac } from "../../../base/lib/read-address.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { readWords } from "../../range-input.ts";
 import { inputName } from "../../text-file.ts";
 

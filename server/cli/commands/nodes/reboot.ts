@@ -148,7 +148,7 @@ async function waitUntilUp(
   const statuses = await followJobStatus(run, head, {
     range,
     isLeft,
-    isHopeless: ({ overdue = false, obstacle }) => overdue || obstacle !== undefined,
+    isHopeless: ({ overdue = false, obstacle: bootProblem }) => overdue || bootProblem !== undefined,
     leftText,
     interrupted,
   });

@@ -18,10 +18,10 @@ import type { JobStatus } from "../jobs/drain-wait.ts";
 /** Describes what rebooting nodes wait for, such as `n001 (3 jobs left), n[002-003] (phase kernel)`. */
 export function leftText(left: readonly JobStatus[]): string {
   const steps = Map.groupBy(left, (node) => {
-    const { phase, overdue, obstacle, rebooting, reboot, connections = 0, slurmJobs } = node;
+    const { phase, overdue, obstacle: bootProblem, rebooting, reboot, connections = 0, slurmJobs } = node;
     const usesKexec = rebooting?.kexec !== undefined && rebooting.fallback === undefined;
     if (overdue) return "has not come back";
-    if (obstacle !== undefined) return `waits until it can boot: ${obstacle}`;
+    if (bootProblem !== undefined) return `waits until it can boot: ${bootProblem}`;
     if (phase === "down") return usesKexec ? "starting the next kernel" : "no boot request yet";
     if (phase !== "up") return `phase ${phase}`;
     if (rebooting === undefined) return "health check";

@@ -4,7 +4,7 @@ import type { RouteRequest } from "../../../admin/api/routes.ts";
 import type { WipeDisksResponse } from "../../../state/model/responses/jobs.ts";
 import { ask } from "../../prompt.ts";
 import { act, collect, type CommandText, define } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { Run, CliContext } from "../../run.ts";
 import { renameFields } from "../../../base/lib/rename-fields.ts";
 

@@ -4,7 +4,7 @@ import type { Style } from "../../../../common/text-style.ts";
 import type { Config } from "../../../state/config/config.ts";
 import { readWitnessDirectory } from "../../../state/config/load.ts";
 import { type Check, checkJson, fail } from "../../../state/model/check.ts";
-import { secureBootFault } from "../../../netboot/boot/secure-boot.ts";
+import { secureBootProblem } from "../../../netboot/boot/secure-boot.ts";
 import { readHeadFacts, readMachineFacts } from "../../../admin/doctor/facts.ts";
 import { featureChecks, type Reported } from "../../../admin/doctor/features.ts";
 import { type HeadFacts, headChecks } from "../../../admin/doctor/head-checks.ts";
@@ -81,8 +81,8 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     config = run.config();
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
-    const faults = error.faults.map(formatError);
-    const detail = [error.message, ...faults].join("\n");
+    const errors = error.errors.map(formatError);
+    const detail = [error.message, ...errors].join("\n");
     return [fail("configuration", detail, error.hint ?? `edit ${run.configFile()}`)];
   }
   const [nfs, store] = await Promise.all([nfsOf(config, searchPath), storeOf(run)]);
@@ -102,7 +102,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     nfs,
     store,
     isStandby: heads?.active !== undefined && local !== config,
-    secureBootFault,
+    secureBootProblem,
     ...others,
   });
   const checks = [...headChecks(local, headFacts)];

@@ -35,11 +35,11 @@ export function valuesOf(flags: InitFlags, proposal: Proposal | undefined): Conf
   const needed = flags.proxy === true ? network : ([...network, "pool"] as const);
   const missing = needed.filter((key) => known[key] === undefined);
   if (missing.length > 0) {
-    const faults = missing.map((key) => ({
+    const errors = missing.map((key) => ({
       path: [`--${key}`],
       message: "required, because it cannot be derived from the network interface",
     }));
-    throw new AppError("invalid", "cannot create the configuration: required values are missing", { faults });
+    throw new AppError("invalid", "cannot create the configuration: required values are missing", { errors });
   }
   const { authorizedKey } = flags;
   const ports = portsOf(flags);
@@ -55,7 +55,7 @@ export function valuesOf(flags: InitFlags, proposal: Proposal | undefined): Conf
 
 /** Returns the keys in the values of --authorized-key. Each value may be a whole authorized_keys file. */
 function keysOf(values: readonly string[]): string[] {
-  const faults = values.flatMap((value) => {
+  const errors = values.flatMap((value) => {
     const lines = authorizedKeyLines(value);
     // The further lines of a key in another format would only repeat the error.
     const errors = (/^-{4}/.test(lines[0] ?? "-----") ? [lines[0] ?? ""] : lines).map(authorizedKeyError);
@@ -65,8 +65,8 @@ function keysOf(values: readonly string[]): string[] {
         : [{ path: ["--authorized-key"], message: errors.length > 1 ? `key ${index + 1}: ${error}` : error }],
     );
   });
-  if (faults.length === 0) return values.flatMap(authorizedKeyLines);
-  throw new AppError("invalid", "cannot create the configuration: some values are invalid", { faults });
+  if (errors.length === 0) return values.flatMap(authorizedKeyLines);
+  throw new AppError("invalid", "cannot create the configuration: some values are invalid", { errors });
 }
 
 /** Parses `DIRECTORY`, `DIRECTORY:ro` or `DIRECTORY:rw`. */

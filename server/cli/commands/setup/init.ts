@@ -1,8 +1,8 @@
 import { chmodSync, existsSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
-import { obstaclesToNewState, obstaclesToSocket } from "../../../state/store/head-areas.ts";
-import { refuseObstacles } from "../../../base/os/ownership.ts";
+import { foreignFilesForNewState, foreignFilesForSocket } from "../../../state/store/head-areas.ts";
+import { refuseForeignFiles } from "../../../base/os/ownership.ts";
 import { leaseFile } from "../../../state/store/state-files.ts";
 import { checkExportedDirectories } from "../../../state/config/export-directory.ts";
 import { loadUsableConfig, markInitialized, parseConfig } from "../../../state/config/load.ts";
@@ -20,7 +20,7 @@ import { importPackagedImage } from "./init-image.ts";
 import { chooseServers, type ServerChoice } from "./init-servers.ts";
 import { flagOfKey, type InitFlags, valuesOf } from "./init-values.ts";
 import { flagsOf, type Proposal, proposals, proposalsOf } from "./proposal.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { checkOutput } from "../../output-file.ts";
 import type { Run, CliContext } from "../../run.ts";
 
@@ -263,13 +263,13 @@ function check(content: string, file: string): Config {
     return config;
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
-    const faults = error.faults.map((fault) => ({
-      path: [flagOfKey(errorLocation(fault))],
-      message: fault.message,
+    const errors = error.errors.map((each) => ({
+      path: [flagOfKey(errorLocation(each))],
+      message: each.message,
     }));
     const hint = error.hint === undefined ? {} : { hint: error.hint };
     const message = "cannot create the configuration: some values are invalid";
-    throw new AppError(error.code, message, { faults, cause: error, ...hint });
+    throw new AppError(error.code, message, { errors, cause: error, ...hint });
   }
 }
 
@@ -277,9 +277,9 @@ function check(content: string, file: string): Config {
 async function checkForeignFiles(run: Run<Options>, config: Config): Promise<void> {
   // With the leases of an earlier head, the error about its lost database is more useful.
   const hasLeases = existsSync(leaseFile(config.stateDirectory));
-  refuseObstacles([
-    ...(hasLeases ? [] : obstaclesToNewState(config.stateDirectory)),
-    ...obstaclesToSocket(config.socket),
+  refuseForeignFiles([
+    ...(hasLeases ? [] : foreignFilesForNewState(config.stateDirectory)),
+    ...foreignFilesForSocket(config.socket),
   ]);
   const { foreignFileChecks } = await import("../../../admin/doctor/foreign-file-checks.ts");
   for (const { message } of foreignFileChecks(config)) run.terminal.err(`provision: warning: ${message}`);

@@ -4,7 +4,7 @@ import { withSession } from "../../../admin/install/changes.ts";
 import type { Action, Conflict, Session } from "../../../admin/install/session.ts";
 import { SystemRoot } from "../../../admin/install/system-root.ts";
 import { AppError, errnoOf, messageOf } from "../../../base/lib/errors.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { ask } from "../../prompt.ts";
 import type { Run } from "../../run.ts";
 

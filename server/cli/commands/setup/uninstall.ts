@@ -15,7 +15,7 @@ import { removeHint } from "../../../base/os/system-packages.ts";
 import { installation } from "../../../paths.ts";
 import { headListens } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { ask } from "../../prompt.ts";
 import type { CliContext, Run } from "../../run.ts";
 import {

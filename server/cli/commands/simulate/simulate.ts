@@ -8,7 +8,7 @@ import type { SimulateContext, SimulateOptions } from "../../../testbed/simulate
 import type { WalkSpec } from "../../../testbed/simulate/spec.ts";
 import { sandboxHead } from "../../sandbox-head.ts";
 import { act, collectList, type CommandText, define, wholeNumber } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { Run, CliContext } from "../../run.ts";
 import { createSimulationDisplay, describeSimulation } from "./simulate-report.ts";
 

@@ -8,7 +8,7 @@ import { clipped } from "../../../base/lib/limits.ts";
 import type { Config } from "../../../state/config/config.ts";
 import { loadConfig } from "../../../state/config/load.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { CliContext } from "../../run.ts";
 import { isSiteDirectory, namesToStore, readSources } from "../../site-directory.ts";
 import { readSiteEntries } from "../../site-entries.ts";
@@ -48,14 +48,15 @@ export function addSiteCheck(program: Command, context: CliContext): void {
       throw usageError("--remote", "this command uses no head", "provision plan");
     if (argument === "-") throw usageError("", "expected a directory; standard input cannot hold a site");
     const file = isSiteDirectory(argument) ? join(argument, "cluster.yaml") : argument;
-    const { config, faults = [] } = run.options.config === undefined ? {} : readConfig(run.options.config);
+    const { config, errors: configErrors = [] } =
+      run.options.config === undefined ? {} : readConfig(run.options.config);
     const { nodes, notChecked, ...found } = await checkSite(await readCheckout(file), config);
     const errors = [
-      ...faults.map((fault) => located(fault, "")),
-      ...limitErrors(found.errors).map((fault) => located(fault, dirname(file))),
+      ...configErrors.map((error) => located(error, "")),
+      ...limitErrors(found.errors).map((error) => located(error, dirname(file))),
     ];
     const warnings = [...(config?.warnings ?? []).map(formatError), ...found.warnings];
-    const count = faults.length + found.errors.length;
+    const count = configErrors.length + found.errors.length;
     run.print({ valid: count === 0, nodes, errors, warnings, notChecked }, () =>
       [
         ...errors.map(errorLine),
@@ -74,7 +75,7 @@ export function addSiteCheck(program: Command, context: CliContext): void {
 async function readCheckout(file: string): Promise<Checkout> {
   const content = await readTextFile(file);
   const directory = realpathSync(dirname(file));
-  const { sources, faults } = await readSources(content, file, basename(file));
+  const { sources, errors } = await readSources(content, file, basename(file));
   const warnings: string[] = [];
   const found = readSiteEntries(
     directory,
@@ -87,25 +88,25 @@ async function readCheckout(file: string): Promise<Checkout> {
     file: basename(file),
     sources,
     definitions: join(directory, "images.d"),
-    faults: [...faults, ...found.faults],
+    errors: [...errors, ...found.errors],
   };
 }
 
-function readConfig(file: string): { config?: Config; faults?: readonly ValidationError[] } {
+function readConfig(file: string): { config?: Config; errors?: readonly ValidationError[] } {
   try {
     return { config: loadConfig(file) };
   } catch (error) {
-    if (error instanceof AppError && error.faults.length > 0) return { faults: error.faults };
+    if (error instanceof AppError && error.errors.length > 0) return { errors: error.errors };
     throw error;
   }
 }
 
-function located(fault: ValidationError, directory: string): LocatedError {
-  if (fault.source === undefined) return { message: formatError(fault) };
+function located(error: ValidationError, directory: string): LocatedError {
+  if (error.source === undefined) return { message: formatError(error) };
   // The cluster file's entry only names a file whose message has a line of its own, so the error belongs to that file.
   const [, file = "", line, message = ""] =
-    /^([^\s:]*[./][^\s:]*[a-z]):(\d+):? (.*)$/s.exec(fault.message) ??
-    /^(.*?)(?::(\d+)(?::\d+)?:?|:|(?<=\.yaml)) (.*)$/s.exec(formatError(fault)) ??
+    /^([^\s:]*[./][^\s:]*[a-z]):(\d+):? (.*)$/s.exec(error.message) ??
+    /^(.*?)(?::(\d+)(?::\d+)?:?|:|(?<=\.yaml)) (.*)$/s.exec(formatError(error)) ??
     [];
   return { file: join(directory, file), ...(line !== undefined && { line: Number(line) }), message };
 }

@@ -14,7 +14,7 @@ import { headListens } from "../../client.ts";
 import { act, type CommandText, define, seconds } from "../../define.ts";
 import { localCommandError } from "../../head-choice.ts";
 import { reportChange } from "../../output/changes.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { addInstallOptions, type InstallOptions, runSession } from "../setup/install-session.ts";
 import { readMungeKey } from "./munge-key-file.ts";
@@ -171,7 +171,7 @@ export function addSlurmDisable(slurm: Command, context: CliContext): void {
       .catch((error: unknown) => {
         if (!(error instanceof AppError) || error.hint === undefined) throw error;
         const hint = error.hint.replace("force the change", "add --discard-jobs");
-        throw new AppError(error.code, error.message, { hint, faults: error.faults, cause: error });
+        throw new AppError(error.code, error.message, { hint, errors: error.errors, cause: error });
       });
     // With an existing controller, the head has no commands, and the images had Slurm before.
     if (range !== "all" || answer.controller !== undefined)

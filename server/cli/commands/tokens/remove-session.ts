@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {

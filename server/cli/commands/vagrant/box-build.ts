@@ -15,7 +15,7 @@ import { boxName, defaultImage } from "../../../testbed/vagrant/head-contents.ts
 import { makePackage, readPackage } from "../../../testbed/vagrant/head-package.ts";
 import { requireTools, runTool, type ToolContext } from "../../../testbed/vagrant/tools.ts";
 import { keepBeside } from "../../kept-file.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { createProgressReport } from "../../output/progress.ts";
 import { checkOutput } from "../../output-file.ts";
 import type { Run } from "../../run.ts";

@@ -1,6 +1,6 @@
 import { checkSite } from "../../../admin/site-check/check-site.ts";
 import { parseConfig } from "../../../state/config/load.ts";
-import { checkFaults } from "../../../state/inventory/file/read-cluster.ts";
+import { throwIfInvalid } from "../../../state/inventory/file/read-cluster.ts";
 import type { ProjectSite } from "../../../testbed/vagrant/project.ts";
 import { planMachines } from "./machine-plan.ts";
 import { readTestSite } from "./test-site.ts";
@@ -13,12 +13,12 @@ export async function checkedSite(argument: string, project: string): Promise<Ch
   const site = await readTestSite(argument);
   const plan = planMachines(site, { memory: 512, cpus: 1, accelerator: "tcg" }, project);
   const config = parseConfig(plan.head.config, "/nonexistent/provision.yaml");
-  const applied = { ...site, text: plan.clusterFile, faults: [] };
+  const applied = { ...site, text: plan.clusterFile, errors: [] };
   const { errors, warnings } = await checkSite(applied, config);
   // Substitutes move the lines, so the errors of the original file are easier to find.
   if (errors.length > 0 && applied.text !== site.text)
-    checkFaults(argument, (await checkSite(site, undefined)).errors);
-  checkFaults(argument, errors);
+    throwIfInvalid(argument, (await checkSite(site, undefined)).errors);
+  throwIfInvalid(argument, errors);
   return {
     file: argument,
     text: site.text,

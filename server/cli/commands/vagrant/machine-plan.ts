@@ -14,7 +14,7 @@ import { headConfig } from "../../../testbed/vagrant/head-config.ts";
 import { withSubstitutes } from "../../../testbed/vagrant/substitutes.ts";
 import { headMemoryMiB, type VagrantMachines, vagrantMachines } from "../../../testbed/vagrant/machines.ts";
 import { withNodeCount } from "../../../testbed/vagrant/more-nodes.ts";
-import { usageError } from "../../output/problem.ts";
+import { usageError } from "../../output/errors.ts";
 import { planClusterLab } from "../lab/lab-cluster.ts";
 import type { TestSite } from "./test-site.ts";
 

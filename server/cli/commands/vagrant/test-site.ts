@@ -3,7 +3,7 @@ import { existsSync, realpathSync, statSync } from "node:fs";
 import { join, normalize } from "node:path";
 import type { Checkout } from "../../../admin/site-check/check-site.ts";
 import { contentUnavailable } from "../../../state/inventory/file/source-content.ts";
-import { checkFaults, readCluster } from "../../../state/inventory/file/read-cluster.ts";
+import { throwIfInvalid, readCluster } from "../../../state/inventory/file/read-cluster.ts";
 import type { Description } from "../../../state/model/description.ts";
 import { storedNames } from "../../../state/model/site-files.ts";
 import type { VagrantSite } from "../../../testbed/vagrant/machines.ts";
@@ -32,11 +32,11 @@ export async function readTestSite(argument: string): Promise<TestSite> {
   const isDirectory = isSiteDirectory(argument);
   const file = isDirectory ? join(argument, "cluster.yaml") : argument;
   const text = await readTextFile(file);
-  const { sources, faults } = await readSources(text, file);
-  const { description, faults: parseErrors } = readCluster(text, file, sources);
-  checkFaults(
+  const { sources, errors } = await readSources(text, file);
+  const { description, errors: parseErrors } = readCluster(text, file, sources);
+  throwIfInvalid(
     file,
-    [...faults, ...parseErrors].filter(({ reason }) => reason?.code !== contentUnavailable.code),
+    [...errors, ...parseErrors].filter(({ reason }) => reason?.code !== contentUnavailable.code),
   );
   const warnings: string[] = [];
   const warn = (message: string): void => void warnings.push(message);
@@ -57,7 +57,7 @@ export async function readTestSite(argument: string): Promise<TestSite> {
     file,
     sources,
     entries,
-    faults,
+    errors,
     warnings,
     definitions: join(directory ?? "", "images.d"),
     description,

@@ -103,7 +103,7 @@ async function existingSite(directory: string): Promise<CheckedSite | undefined>
     return { ...(await checkedSite(file, directory)), inPlace: true };
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
-    const warnings = [error.message, ...error.faults.map(formatError)];
+    const warnings = [error.message, ...error.errors.map(formatError)];
     return { file, text: "", inPlace: true, runsSlurm: false, notes: [], warnings };
   }
 }

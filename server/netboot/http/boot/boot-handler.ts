@@ -164,7 +164,7 @@ async function sendLoader(
   const sending = recordWhenSent(deps, subject, "loader", file);
   if (!isBootStep) sending.onSent = recordNothing;
   const opened = await openLoader(deps, file).catch((error: unknown) => {
-    throw missingFileError(deps, subject, "loader", `the boot loader ${file} ${faultOf(error)}`);
+    throw missingFileError(deps, subject, "loader", `the boot loader ${file} ${readErrorText(error)}`);
   });
   sendFile(request, response, opened, sending);
 }
@@ -232,7 +232,7 @@ async function sendImageFile(
 
   const sending = recordWhenSent(deps, subject, step, target.image);
   const opened = await deps.files.open(path).catch((error: unknown) => {
-    throw missingFileError(deps, subject, step, `${path} ${faultOf(error)}`);
+    throw missingFileError(deps, subject, step, `${path} ${readErrorText(error)}`);
   });
   if (isPrefetch) return sendFile(request, response, opened, { ...sending, onSent: recordNothing });
   if (request.method === "GET") bootQueue.downloadStarted(node, step);
@@ -286,7 +286,7 @@ async function sendOneTimeFile(
   const file = await oneTimeBoots.open(path, clientAddress(request), request.method === "HEAD");
   if ("text" in file) return sendText(response, 200, file.text);
   const opened = await files.open(file.path).catch((error: unknown) => {
-    throw new AppError("not-found", `this file of the one-time boot ${faultOf(error)}`);
+    throw new AppError("not-found", `this file of the one-time boot ${readErrorText(error)}`);
   });
   sendFile(request, response, opened, { ...file, transfers, nowMs: clock.nowMs() });
 }
@@ -385,7 +385,7 @@ function parseMachine(segment: string): BootIdentity {
 }
 
 /** Returns the end of a sentence about a file that could not be opened, such as "is missing". */
-function faultOf(error: unknown): string {
+function readErrorText(error: unknown): string {
   const errno = errnoOf(error);
   return errno === "ENOENT" ? "is missing" : `cannot be read (${errno ?? messageOf(error)})`;
 }

@@ -48,7 +48,7 @@ export function treeErrors(
   { dracut }: Pick<ImageDefinition, "dracut">,
   architecture: ImageArchitecture,
 ): ValidationError[] {
-  const { check, problems } = startCheck(tree, architecture);
+  const { check, problems: errors } = startCheck(tree, architecture);
   // Other definitions bring a kernel and an init of their own.
   if (dracut !== undefined) {
     checkKernel(check, true);
@@ -58,7 +58,7 @@ export function treeErrors(
   for (const [library, packages] of dracut === undefined ? nodeLibraries : [])
     if (findLibrary(tree, library) === undefined)
       check.report(library, "the agent needs this library", packages);
-  return problems;
+  return errors;
 }
 
 function startCheck(
@@ -66,21 +66,21 @@ function startCheck(
   architecture: ImageArchitecture,
 ): { check: Check; problems: ValidationError[] } {
   const { family } = distributionOf(tree);
-  const problems: ValidationError[] = [];
+  const errors: ValidationError[] = [];
   const report: Check["report"] = (place, message, packages) => {
     const advice = packages === undefined ? "" : `; install ${packageText(packages, family)}`;
-    problems.push({ path: [place], message: message + advice });
+    errors.push({ path: [place], message: message + advice });
   };
-  return { check: { tree, architecture, report }, problems };
+  return { check: { tree, architecture, report }, problems: errors };
 }
 
 /** @throws AppError "invalid" unless the kernel, its modules and the initrd of a tree belong together and can reach the root */
 export function checkBootFiles(tree: Tree, architecture: ImageArchitecture, subject: string): void {
-  const { check, problems: faults } = startCheck(tree, architecture);
+  const { check, problems: errors } = startCheck(tree, architecture);
   checkKernel(check, tree.has(commonInitrdPlace));
-  if (faults.length === 0) return;
+  if (errors.length === 0) return;
   throw new AppError("invalid", `a node cannot boot ${subject}`, {
-    faults,
+    errors,
     hint: "fix these problems in the image's definition or source, and create the version again",
   });
 }
@@ -97,11 +97,11 @@ export function checkTree(
   definition: Pick<ImageDefinition, "dracut">,
   architecture: ImageArchitecture,
 ): void {
-  const faults = treeErrors(tree, definition, architecture);
-  if (faults.length === 0) return;
+  const errors = treeErrors(tree, definition, architecture);
+  if (errors.length === 0) return;
   const system = distributionOf(tree).name;
   throw new AppError("invalid", `a node cannot boot this root file system (operating system: ${system})`, {
-    faults,
+    errors,
     hint: "fix these problems in the source, then try again",
   });
 }

@@ -19,19 +19,19 @@ export type AddedFiles = Readonly<Record<string, string>>;
 export async function readAddedFiles(
   given: readonly string[],
   field: string,
-): Promise<{ packages: string[]; files: AddedFiles; faults: ValidationError[] }> {
+): Promise<{ packages: string[]; files: AddedFiles; errors: ValidationError[] }> {
   const files: Record<string, string> = {};
-  const [packages, faults]: [string[], ValidationError[]] = [[], []];
+  const [packages, errors]: [string[], ValidationError[]] = [[], []];
   for (const each of given) {
     try {
       const entry = await entryOf(each);
       if (entry !== undefined) files[entry] = path.resolve(each);
       packages.push(entry ?? each);
     } catch (error) {
-      faults.push({ path: [field], message: `cannot use ${each}: ${messageOf(error)}` });
+      errors.push({ path: [field], message: `cannot use ${each}: ${messageOf(error)}` });
     }
   }
-  return { packages, files, faults };
+  return { packages, files, errors };
 }
 
 /** Returns undefined for the name of a package. */

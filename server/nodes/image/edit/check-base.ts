@@ -14,10 +14,10 @@ export function checkPackageManager(base: BaseTree, definition: DerivedDefinitio
   if (packages.length + repositories.length + components.length === 0) return;
   const manager = packageManagerOf(base.root);
   if (manager === "none") throw noPackageManager(base);
-  const faults = formatErrors(definition, manager === "apt" ? "deb" : "rpm");
-  if (faults.length > 0) {
+  const errors = formatErrors(definition, manager === "apt" ? "deb" : "rpm");
+  if (errors.length > 0) {
     throw new AppError("invalid", `the base image ${base.reference} installs packages with ${manager}`, {
-      faults,
+      errors,
     });
   }
 }

@@ -17,12 +17,12 @@ type Source = { run: (view: object) => string; digest: string };
 export class ClusterFiles {
   readonly #kept = new Map<string, Source & { content: Uint8Array }>();
   readonly #preparing = new Map<string, Source & { done: Promise<unknown> }>();
-  #checked: { nodes: readonly ClusterNode[]; faults: readonly ValidationError[] } | undefined;
+  #checked: { nodes: readonly ClusterNode[]; errors: readonly ValidationError[] } | undefined;
 
   /** What would make such a file say something else than it should. */
-  faults(nodes: readonly ClusterNode[]): readonly ValidationError[] {
-    if (this.#checked?.nodes !== nodes) this.#checked = { nodes, faults: errorsOf(nodes) };
-    return this.#checked.faults;
+  errors(nodes: readonly ClusterNode[]): readonly ValidationError[] {
+    if (this.#checked?.nodes !== nodes) this.#checked = { nodes, errors: errorsOf(nodes) };
+    return this.#checked.errors;
   }
 
   content(templates: Templates, template: string, view: NodeView, inventory: HostsInventory): Uint8Array {
@@ -70,13 +70,13 @@ function isSame(one: Source, other: Source): boolean {
 }
 
 function errorsOf(nodes: readonly ClusterNode[]): ValidationError[] {
-  const faults: ValidationError[] = [];
+  const errors: ValidationError[] = [];
   for (const { name, sshPublicKey } of nodes) {
-    if (!isNodeName(name)) faults.push({ path: ["nodes"], message: `invalid host name: ${name}` });
+    if (!isNodeName(name)) errors.push({ path: ["nodes"], message: `invalid host name: ${name}` });
     if (!isPublicKey(sshPublicKey))
-      faults.push({ path: [name, "sshPublicKey"], message: "not a valid OpenSSH Ed25519 public key" });
+      errors.push({ path: [name, "sshPublicKey"], message: "not a valid OpenSSH Ed25519 public key" });
   }
-  return faults;
+  return errors;
 }
 
 function isPublicKey(text: string): boolean {

@@ -57,7 +57,7 @@ export function ownFileErrors(
   settings: EffectiveSettings,
   view: NodeView,
   templates: Templates | undefined,
-): { path: string; faults: readonly ValidationError[] }[] {
+): { path: string; errors: readonly ValidationError[] }[] {
   const own = siteView(settings, view);
   return Object.entries(settings.files ?? {}).flatMap(([path, file]) => {
     try {
@@ -65,8 +65,8 @@ export function ownFileErrors(
       return [];
     } catch (error) {
       if (!(error instanceof AppError)) throw error;
-      const { faults, message } = error;
-      return [{ path, faults: faults.length > 0 ? faults : [{ path: [file.template ?? path], message }] }];
+      const { errors, message } = error;
+      return [{ path, errors: errors.length > 0 ? errors : [{ path: [file.template ?? path], message }] }];
     }
   });
 }
@@ -95,9 +95,9 @@ export function renderOwnTemplate(
 
 /** Returns the error of a file's template. For a secret file, it gives only the line, because a name between braces may be part of the secret. */
 export function fileError(error: unknown, secret: boolean | undefined): unknown {
-  if (secret !== true || !(error instanceof AppError) || error.faults.length === 0) return error;
+  if (secret !== true || !(error instanceof AppError) || error.errors.length === 0) return error;
   return new AppError(error.code, error.message, {
-    faults: error.faults.map((fault) => ({ ...fault, message: secretTemplateError })),
+    errors: error.errors.map((each) => ({ ...each, message: secretTemplateError })),
   });
 }
 

@@ -91,7 +91,7 @@ export function overlayFiles(
   input: OverlayInput,
   cluster: ClusterFiles = new ClusterFiles(),
 ): readonly OverlayFile[] {
-  const view = nodeView(input, cluster.faults(input.nodes));
+  const view = nodeView(input, cluster.errors(input.nodes));
   const rendered = rows
     .filter(({ when }) => when?.(view, input) ?? true)
     .map((row): OverlayFile => {

@@ -106,10 +106,10 @@ const sharedTarget = "/shared";
 
 /** Returns the template variables of a node. Throws with every value that would corrupt a generated file. */
 export function nodeView(input: OverlayInput, clusterErrors: readonly ValidationError[]): NodeView {
-  const faults = [...inputErrors(input), ...clusterErrors];
-  if (faults.length > 0) {
+  const errors = [...inputErrors(input), ...clusterErrors];
+  if (errors.length > 0) {
     throw new AppError("invalid", `cannot generate the overlay of node ${JSON.stringify(input.node.name)}`, {
-      faults,
+      errors,
     });
   }
   const { node, head, token, dns, search, authorizedKeys, sharedMount, sharedSource } = input;
@@ -176,9 +176,9 @@ export function withoutComment(publicKey: string): string {
 }
 
 function inputErrors(input: OverlayInput): readonly ValidationError[] {
-  const faults: ValidationError[] = [];
+  const errors: ValidationError[] = [];
   const want = (holds: boolean, place: string, message: string): void => {
-    if (!holds) faults.push({ path: [place], message });
+    if (!holds) errors.push({ path: [place], message });
   };
   const { node, head, sharedMount } = input;
   want(/^[0-9a-f]{32}$/.test(node.machineId), `${node.name}.machineId`, "must be 32 hexadecimal digits");
@@ -200,7 +200,7 @@ function inputErrors(input: OverlayInput): readonly ValidationError[] {
     want(isLine(key), `authorizedKeys.${index}`, "must be a single line of text");
   }
   want(isNodeName(node.name), "node.name", `invalid host name: ${node.name}`);
-  return faults;
+  return errors;
 }
 
 function isLine(text: string): boolean {

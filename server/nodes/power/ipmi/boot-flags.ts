@@ -20,11 +20,11 @@ export async function setNetworkBoot(ipmitool: Ipmitool, firmware: Firmware): Pr
   await unlessRefused(ipmitool.run([...setOption, "0x03", "0x08"]));
   const options = firmware === "bios" ? [] : ["options=efiboot"];
   await ipmitool.run(["chassis", "bootdev", "pxe", ...options], /Set Boot Device to pxe/);
-  const problem = await bootFlagsError(ipmitool, firmware);
-  if (problem === undefined) return;
+  const error = await bootFlagsError(ipmitool, firmware);
+  if (error === undefined) return;
   // Flags that are partly right must not affect a later boot.
   await unlessRefused(ipmitool.run([...setOption, "0x05", "0", "0", "0", "0", "0"]));
-  throw problem;
+  throw error;
 }
 
 /** Returns how the BMC's boot flags differ from one network boot, or undefined if they do not. */

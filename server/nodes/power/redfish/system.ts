@@ -134,11 +134,11 @@ export class RedfishSystem implements PowerControl {
     const [path, other] = paths.filter((each) => system === undefined || systemId(each) === systemId(system));
     if (path !== undefined && other === undefined) return (this.#path = path);
     if (paths.length === 0) throw noResponse("the BMC lists no system");
-    const problem =
+    const error =
       system === undefined ? "the BMC manages several systems" : `the BMC has no system ${system}`;
     throw new AppError(
       "invalid",
-      `${problem}; set bmc.system to one of ${paths.slice(0, 20).map(systemId).join(", ")}`,
+      `${error}; set bmc.system to one of ${paths.slice(0, 20).map(systemId).join(", ")}`,
     );
   }
 

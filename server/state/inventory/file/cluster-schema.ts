@@ -158,16 +158,16 @@ export const fileTypes = fileSchema.extend({
 /** Parses the YAML of a cluster file without validating it. */
 export function parseClusterYaml(source: string, file: string): PlacedYaml {
   const yaml = parsePlacedYaml(source, file, { schema: fileTypes });
-  if (yaml.faults.length === 0) return yaml;
+  if (yaml.errors.length === 0) return yaml;
   // The parser quotes what it cannot read, such as a password that starts with * or |.
   const lines = source.split("\n");
   const message =
     "invalid YAML in a line with a secret; check the indentation, and put the value in single quotes";
-  const faults = yaml.faults.map((fault) => {
-    const line = lines[Number(fault.source?.split(":").at(-1)) - 1] ?? "";
-    return /\b(?:password|kgKey)["']?:|\bsecret: *true/.test(line) && /\*|: \S|\\|".{3,}"/.test(fault.message)
-      ? { ...fault, message }
-      : fault;
+  const errors = yaml.errors.map((error) => {
+    const line = lines[Number(error.source?.split(":").at(-1)) - 1] ?? "";
+    return /\b(?:password|kgKey)["']?:|\bsecret: *true/.test(line) && /\*|: \S|\\|".{3,}"/.test(error.message)
+      ? { ...error, message }
+      : error;
   });
-  return { ...yaml, faults };
+  return { ...yaml, errors };
 }

@@ -8,7 +8,7 @@ import { isSecretName } from "../../model/settings/secret-kinds.ts";
 import { octal } from "../../model/settings/field-types.ts";
 import type { SourceFile } from "../../model/source-file.ts";
 import { below, type Report } from "../validate/report.ts";
-import { contentFault, contentUnavailable, contentWarning, encryptionOf } from "./source-content.ts";
+import { contentError, contentUnavailable, contentWarning, encryptionOf } from "./source-content.ts";
 import { reportUnmarkedSecrets, type UnmarkedFile } from "./unmarked-secrets.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -217,9 +217,9 @@ function executableMode({ mode, secret }: Fields): { mode?: string } {
 
 function usableContent(source: SourceFile, mayBeEncrypted: boolean, report: Report): FileContent | undefined {
   const bytes = Buffer.from(source.base64 ?? "", "base64");
-  const fault = contentFault(joined(source.from, source.path), bytes, mayBeEncrypted);
-  if (fault === undefined) return contentOf(bytes);
-  report([], fault.message, fault.isUnavailable ? contentUnavailable : undefined);
+  const error = contentError(joined(source.from, source.path), bytes, mayBeEncrypted);
+  if (error === undefined) return contentOf(bytes);
+  report([], error.message, error.isUnavailable ? contentUnavailable : undefined);
   return undefined;
 }
 

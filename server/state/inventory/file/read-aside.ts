@@ -6,7 +6,7 @@ import type { DescribedNode, Description } from "../../model/description.ts";
 import type { SourceFile } from "../../model/source-file.ts";
 import { workerEntryPoints } from "../../../paths.ts";
 import type { ReadDescription } from "../former.ts";
-import { checkFaults } from "./read-cluster.ts";
+import { throwIfInvalid } from "./read-cluster.ts";
 
 /** What the thread is given; `found`: errors of the description, whose places in the text are wanted. */
 export type ReadRequest = {
@@ -17,10 +17,10 @@ export type ReadRequest = {
   port: MessagePort;
 };
 
-/** `faults` has the errors to report, and `ownFaults` counts all errors of the text itself. */
+/** `errors` has the errors to report, and `ownErrors` counts all errors of the text itself. */
 type Summary = Pick<Description, "groups" | "services"> & {
-  faults: readonly ValidationError[];
-  ownFaults: number;
+  errors: readonly ValidationError[];
+  ownErrors: number;
   warnings: readonly string[];
   suspects: readonly string[];
 };
@@ -44,8 +44,8 @@ export async function readClusterAside(
     groups,
     nodes,
     services = [],
-    faults,
-    ownFaults,
+    errors,
+    ownErrors,
     warnings,
     suspects,
   } = await readInThread({ text, file, sources, found: [] });
@@ -56,9 +56,9 @@ export async function readClusterAside(
     check: async (found) => {
       const placed =
         found.length === 0
-          ? faults
-          : (await readInThread({ text, file, sources, found: found.slice(0, mostLocated) })).faults;
-      checkFaults(file, placed, ownFaults + found.length);
+          ? errors
+          : (await readInThread({ text, file, sources, found: found.slice(0, mostLocated) })).errors;
+      throwIfInvalid(file, placed, ownErrors + found.length);
     },
   };
 }

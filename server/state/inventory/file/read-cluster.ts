@@ -38,7 +38,7 @@ import { allGroup } from "../../model/lineage.ts";
 export type ReadCluster = {
   description: Description;
   /** Errors in the text itself. */
-  faults: readonly ValidationError[];
+  errors: readonly ValidationError[];
   /** Messages about text that is valid, but may not mean what its author intended. */
   warnings: readonly string[];
   /** The paths of the nodes' files that may be secrets without a mark. */
@@ -50,9 +50,9 @@ export type ReadCluster = {
 /** Parses a cluster file. `file` is the name used in error locations, and `sources` has the files that it refers to. */
 export function readCluster(text: string, file: string, sources: readonly SourceFile[] = []): ReadCluster {
   const yaml = parseClusterYaml(text, file);
-  const faults: ValidationError[] = [...yaml.faults];
+  const errors: ValidationError[] = [...yaml.errors];
   const add: Report = (path, message, reason) =>
-    void faults.push({ ...placedAt(yaml, file, path, message), ...(reason && { reason }) });
+    void errors.push({ ...placedAt(yaml, file, path, message), ...(reason && { reason }) });
   const references = new FileReferences(sources, yaml.value);
   const resolved = (entry: unknown, report: Report): unknown => {
     const { settings } = Object(entry) as { settings?: unknown };
@@ -63,19 +63,19 @@ export function readCluster(text: string, file: string, sources: readonly Source
   const groups: Group[] = [];
   const nodes: DescribedNode[] = [];
   const services: DescribedService[] = [];
-  if (yaml.faults.length === 0) {
+  if (yaml.errors.length === 0) {
     const given = readFile(yaml.value, add);
     for (const [name, value] of Object.entries(given.groups)) {
       const report = below(add, ["groups", name]);
       groups.push(readGroupEntry(name, resolved(value, report), report));
     }
     for (const [name, value] of Object.entries(given.services)) {
-      const known = faults.length;
+      const known = errors.length;
       const entry = readEntry(serviceSchema, value, (path, message) =>
         add(["services", name, ...path], message),
       );
       // The fields of an invalid entry would be reported again as missing.
-      if (faults.length === known) services.push({ name, ...entry });
+      if (errors.length === known) services.push({ name, ...entry });
     }
     for (const [range, value] of entriesWithinLimits(given.nodes, add)) {
       const report = below(add, ["nodes", range]);
@@ -97,24 +97,24 @@ export function readCluster(text: string, file: string, sources: readonly Source
   };
   const description = { groups, nodes, ...(services.length === 0 ? {} : { services }) };
   const suspects = references.checkSecrets(description);
-  const warnings = [...firstFaults(yaml.unclear).map(formatError), ...references.warnings];
-  return { description, faults, warnings: warnings.slice(0, limits.errors), suspects, placed };
+  const warnings = [...firstErrors(yaml.unclear).map(formatError), ...references.warnings];
+  return { description, errors, warnings: warnings.slice(0, limits.errors), suspects, placed };
 }
 
 /** Returns the errors that are reported: the first ones in the order of the text. */
-export function firstFaults(found: readonly ValidationError[]): ValidationError[] {
+export function firstErrors(found: readonly ValidationError[]): ValidationError[] {
   return found
     .toSorted((one, other) => naturalOrder(one.source ?? "", other.source ?? ""))
     .slice(0, limits.errors);
 }
 
 /** `total` also counts errors that are not in `found`. @throws AppError("invalid") if there are any errors */
-export function checkFaults(file: string, found: readonly ValidationError[], total = found.length): void {
+export function throwIfInvalid(file: string, found: readonly ValidationError[], total = found.length): void {
   if (total === 0) return;
-  const faults = firstFaults(found);
-  if (total > faults.length)
-    faults.push({ source: file, path: [], message: `and ${total - faults.length} more` });
-  throw new AppError("invalid", `${file} has ${total === 1 ? "1 error" : `${total} errors`}`, { faults });
+  const errors = firstErrors(found);
+  if (total > errors.length)
+    errors.push({ source: file, path: [], message: `and ${total - errors.length} more` });
+  throw new AppError("invalid", `${file} has ${total === 1 ? "1 error" : `${total} errors`}`, { errors });
 }
 
 /** Returns the entries of `nodes`, or none if they would expand to too much. Nothing is expanded to find that out. */
@@ -261,7 +261,7 @@ function readOptions(
   const found = new Map<number, DhcpOption>();
   for (const [name, value] of Object.entries(given)) {
     const read = readOptionItems(name, value);
-    if ("fault" in read) report(["options", name], read.fault);
+    if ("error" in read) report(["options", name], read.error);
     else if (found.has(read.option.code)) report(["options", name], "is set twice, by name and by number");
     else found.set(read.option.code, read.option);
   }
@@ -272,7 +272,7 @@ function readSettingsOf(value: unknown, report: Report): Settings | undefined {
   if (value === undefined || value === null) return undefined;
   const read = readSettings(value);
   if ("settings" in read) return Object.keys(read.settings).length === 0 ? undefined : read.settings;
-  for (const { path, message } of read.faults) report(["settings", ...path], message);
+  for (const { path, message } of read.errors) report(["settings", ...path], message);
   return undefined;
 }
 

@@ -3,7 +3,7 @@ import { workerData } from "node:worker_threads";
 import { orUndefined } from "../../../base/lib/errors.ts";
 import { inBatches } from "../../../base/lib/steps.ts";
 import type { ReadMessage, ReadRequest } from "./read-aside.ts";
-import { firstFaults, readCluster } from "./read-cluster.ts";
+import { firstErrors, readCluster } from "./read-cluster.ts";
 
 /** The main thread copies one message at a time, and serves requests in between. */
 const nodesPerMessage = 1000;
@@ -11,12 +11,12 @@ const nodesPerMessage = 1000;
 /** A thread of its own: reads one cluster file, and ends. */
 function answer({ text, file, sources, found, port }: ReadRequest): void {
   const post = (message: ReadMessage): void => port.postMessage(message, []);
-  const { description, faults, warnings, suspects, placed } = readCluster(text, file, sources);
+  const { description, errors, warnings, suspects, placed } = readCluster(text, file, sources);
   post({
     groups: description.groups,
     services: description.services ?? [],
-    faults: firstFaults([...faults, ...found.map(placed)]),
-    ownFaults: faults.length,
+    errors: firstErrors([...errors, ...found.map(placed)]),
+    ownErrors: errors.length,
     warnings,
     suspects,
   });

@@ -5,7 +5,7 @@ import type { FileContent } from "../../model/settings/file-content.ts";
 export const contentUnavailable: Reason = { code: "content-unavailable" };
 
 /** `isUnavailable` is true if the file stands in for content that another checkout may have. */
-type ContentFault = { message: string; line?: number; isUnavailable: boolean };
+type ContentError = { message: string; line?: number; isUnavailable: boolean };
 
 const encryptions: Readonly<Record<string, RegExp>> = {
   "git-crypt": /^\p{Cc}GITCRYPT\p{Cc}/u,
@@ -24,7 +24,7 @@ export function encryptionOf(bytes: Buffer): string | undefined {
 }
 
 /** Returns why a file of a checkout is not what its author wrote. The message never quotes the file. */
-export function contentFault(name: string, bytes: Buffer, mayBeEncrypted = false): ContentFault | undefined {
+export function contentError(name: string, bytes: Buffer, mayBeEncrypted = false): ContentError | undefined {
   const text = bytes.toString("latin1");
   if (text.startsWith("version https://git-lfs.github.com/spec/"))
     return {

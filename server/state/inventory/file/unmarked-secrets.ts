@@ -61,13 +61,13 @@ export function reportUnmarkedSecrets(
   return files.flatMap((file) => {
     const { name, path, content } = file;
     const evidence = evidenceOf(file);
-    const finding = evidence ?? suspicionOf(file);
-    if (content === "" || finding === undefined) return [];
+    const suspicion = evidence ?? suspicionOf(file);
+    if (content === "" || suspicion === undefined) return [];
     const onNodes = accessTo(path, content);
     const access = onNodes.size > 0 ? onNodes : new Set([accessOf(file)]);
     const isPublic = access.has("public");
     if (!isPublic && !access.has("restricted")) return [];
-    const message = `${name} ${finding}; set secret to true, or to false if ${isPublic ? "all users may read it" : "plans and exports may show it"}`;
+    const message = `${name} ${suspicion}; set secret to true, or to false if ${isPublic ? "all users may read it" : "plans and exports may show it"}`;
     // No mode keeps a key out of an export.
     const isKey = typeof content === "string" && /^-----BEGIN [A-Z ]*PRIVATE KEY-----/m.test(content);
     if (isKey || (isPublic && evidence !== undefined)) file.report([], message);

@@ -89,23 +89,23 @@ function checkLink(path: readonly string[], link: LinkAddressing, report: Report
     report(at, "none cannot be combined with other addresses");
   for (const text of repeated(addresses ?? [])) report(at, `lists ${text} twice`);
   for (const { ip, bits, text } of said) {
-    const fault = isIpv4(ip)
-      ? hostFault(ip, bits)
+    const error = isIpv4(ip)
+      ? hostError(ip, bits)
       : ipv6ToBytes(ip)[0] === 0xff
         ? "is a multicast address"
         : undefined;
-    if (fault !== undefined) report(at, `${text} ${fault}`);
+    if (error !== undefined) report(at, `${text} ${error}`);
   }
   if (routes.length > 0 && addresses !== undefined && said.length === 0 && !addresses.includes("dhcp"))
     report([...path, "routes"], "routes require an address on this interface");
   for (const { to, via } of routes) {
-    const problem = routeFault(to, via, said, addresses === undefined || addresses.includes("dhcp"));
-    if (problem !== undefined) report([...path, "routes"], problem);
+    const error = routeError(to, via, said, addresses === undefined || addresses.includes("dhcp"));
+    if (error !== undefined) report([...path, "routes"], error);
   }
 }
 
 /** What keeps an address from being a machine's on a network of so many bits (RFC 1122 section 3.2.1.3; of 31 bits both are, RFC 3021). */
-function hostFault(ip: Ipv4, bits: number): string | undefined {
+function hostError(ip: Ipv4, bits: number): string | undefined {
   const value = ipv4ToNumber(ip);
   const first = value >>> 24;
   if (first === 0 || first === 127 || first >= 224) return "is a reserved, loopback or multicast address";
@@ -115,7 +115,7 @@ function hostFault(ip: Ipv4, bits: number): string | undefined {
   return isHostOf(subnet, ip) ? undefined : `is the network or broadcast address of ${formatSubnet(subnet)}`;
 }
 
-function routeFault(
+function routeError(
   to: string,
   via: string | undefined,
   said: readonly SaidAddress[],

@@ -1,4 +1,4 @@
-import { bondOptionFaults } from "../../model/settings/bond-options.ts";
+import { bondOptionErrors } from "../../model/settings/bond-options.ts";
 import type { Bond } from "../../model/settings/settings.ts";
 import type { Report } from "./report.ts";
 
@@ -17,7 +17,7 @@ export function checkBond(
       [...path, "lacpFallback"],
       `is not supported in mode ${bond.mode ?? "active-backup"}, only in 802.3ad`,
     );
-  for (const error of bondOptionFaults(bond, ports)) {
+  for (const error of bondOptionErrors(bond, ports)) {
     report([...path, "options", ...error.path], error.message);
   }
 }

@@ -14,7 +14,7 @@ import { effectiveSettings } from "../../model/settings/effective.ts";
 import type { NewNode } from "../../store/node-store.ts";
 import type { Change, InventoryView, NodeUpdate, Site } from "../change.ts";
 import { isSameSettings } from "../diff.ts";
-import { type CheckedNode, inventoryFaults } from "./inventory.ts";
+import { type CheckedNode, inventoryErrors } from "./inventory.ts";
 import { below, ErrorList, type Report } from "./report.ts";
 import { checkMachine, checkSettings } from "./settings.ts";
 import { sizeErrors } from "./size.ts";
@@ -226,7 +226,7 @@ function* validateSettings(
   };
   const touched = (node: CheckedNode): boolean =>
     changed.has(node.name) || (groupsChanged && inheritsChange(node));
-  return yield* inventoryFaults({
+  return yield* inventoryErrors({
     groups,
     nodes,
     site,

@@ -32,32 +32,32 @@ export type Proposed = {
 };
 
 /** Validates the groups and the effective settings of an inventory, one node per step. Each error belongs to the node or group that sets the value. */
-export function* inventoryFaults(proposed: Proposed): Steps<ValidationError[]> {
+export function* inventoryErrors(proposed: Proposed): Steps<ValidationError[]> {
   const groups = new Map(proposed.groups.map((group) => [group.name, group]));
   const directory = { lineage: proposed.lineage ?? lineagesOf((name) => groups.get(name)) };
-  const faults = new Collector();
-  yield* checkGroups(groups, faults);
+  const errors = new Collector();
+  yield* checkGroups(groups, errors);
   const touched = yield* filterInSteps(proposed.nodes, (node) => proposed.touched?.(node) ?? true);
   const shared = ownersKept(directory);
   for (const node of touched) {
     for (const name of node.groups) {
       const message = listedGroupError(name, groups);
       if (message !== undefined)
-        faults.add({ kind: "node", name: node.name }, ["groups"], { message }, node.name);
+        errors.add({ kind: "node", name: node.name }, ["groups"], { message }, node.name);
     }
     const settings = effectiveSettings(node, directory);
-    for (const finding of [...checkSettings(settings, proposed.site), ...checkMachine(settings, node)]) {
-      if (proposed.isExisting?.(node, finding) === true) continue;
-      faults.add(shared(node, settings, finding), ["settings", ...finding.path], finding, node.name);
+    for (const error of [...checkSettings(settings, proposed.site), ...checkMachine(settings, node)]) {
+      if (proposed.isExisting?.(node, error) === true) continue;
+      errors.add(shared(node, settings, error), ["settings", ...error.path], error, node.name);
     }
     yield;
   }
-  for (const { node, finding } of yield* sharedAddresses(proposed, new Set(touched), directory)) {
-    const owner = shared(node, effectiveSettings(node, directory), finding);
-    faults.add(owner, ["settings", ...finding.path], finding, node.name);
+  for (const { node, error } of yield* sharedAddresses(proposed, new Set(touched), directory)) {
+    const owner = shared(node, effectiveSettings(node, directory), error);
+    errors.add(owner, ["settings", ...error.path], error, node.name);
     yield;
   }
-  return faults.list();
+  return errors.list();
 }
 
 const allHasNoParents = "the group all cannot inherit from a group, because it comes after all others";
@@ -68,19 +68,19 @@ function listedGroupError(name: string, groups: ReadonlyMap<string, Group>): str
   return groups.has(name) ? undefined : `there is no group ${name}`;
 }
 
-function* checkGroups(groups: ReadonlyMap<string, Group>, faults: Collector): Steps<void> {
+function* checkGroups(groups: ReadonlyMap<string, Group>, errors: Collector): Steps<void> {
   const { hasLoop } = groupLevels([...groups.values()]);
   const inLoops = new Set<string>();
   for (const { name, groups: parents = [] } of groups.values()) {
     for (const parent of parents) {
       const message = name === allGroup ? allHasNoParents : listedGroupError(parent, groups);
-      if (message !== undefined) faults.add({ kind: "group", name }, ["groups"], { message });
+      if (message !== undefined) errors.add({ kind: "group", name }, ["groups"], { message });
     }
     yield;
     const loop = !hasLoop || inLoops.has(name) ? undefined : loopFrom(name, (each) => groups.get(each));
     if (loop === undefined) continue;
     for (const each of loop) inLoops.add(each);
-    faults.add({ kind: "group", name }, ["groups"], { message: `inherits from itself: ${loop.join(" > ")}` });
+    errors.add({ kind: "group", name }, ["groups"], { message: `inherits from itself: ${loop.join(" > ")}` });
   }
 }
 
@@ -89,7 +89,7 @@ type Lineages = { lineage: (groups: readonly string[]) => Lineage };
 /** Finds the node or group that sets an invalid value, once for all nodes with the same settings. */
 function ownersKept(
   directory: Lineages,
-): (node: CheckedNode, settings: EffectiveSettings, finding: ValidationError) => Owner {
+): (node: CheckedNode, settings: EffectiveSettings, error: ValidationError) => Owner {
   const kept = new Map<EffectiveSettings, ReturnType<typeof settingOrigins>>();
   return (node, settings, { path }) => {
     let origins = kept.get(settings);
@@ -112,7 +112,7 @@ function* sharedAddresses(
   { nodes }: Proposed,
   touched: ReadonlySet<CheckedNode>,
   directory: Lineages,
-): Steps<{ node: CheckedNode; finding: ValidationError }[]> {
+): Steps<{ node: CheckedNode; error: ValidationError }[]> {
   const holders = new Map<string, { node: CheckedNode; path: readonly string[] }[]>();
   for (const node of nodes) {
     for (const { ip, path } of saidAddresses(effectiveSettings(node, directory))) {
@@ -132,7 +132,7 @@ function* sharedAddresses(
     const message = `${ip} would be assigned to more than one node: ${namesText([...all].map(({ name }) => name))}`;
     return some
       .filter(({ node }) => node !== owner)
-      .map(({ node, path }) => ({ node, finding: { path, message } }));
+      .map(({ node, path }) => ({ node, error: { path, message } }));
   });
   return shared.flat();
 }

@@ -30,7 +30,7 @@ export class ErrorList {
   throwIfAny(message: string): void {
     if (this.#errors.size > 0)
       throw new AppError("invalid", message, {
-        faults: limitErrors(this.list(), similarityKey),
+        errors: limitErrors(this.list(), similarityKey),
         reason: { code: "invalid-values" },
       });
   }

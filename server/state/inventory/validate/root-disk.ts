@@ -1,4 +1,4 @@
-import { rootDiskCandidates, rootDiskFault } from "../../model/settings/root-disk.ts";
+import { rootDiskCandidates, rootDiskError } from "../../model/settings/root-disk.ts";
 import type { EffectiveSettings } from "../../model/settings/settings.ts";
 import { entryOf, type Report } from "./report.ts";
 
@@ -8,11 +8,11 @@ export function checkRootDisk(settings: EffectiveSettings, report: Report): void
   if (root !== "disk") return;
   if (rootDisk !== undefined) {
     const filesystem = entryOf(filesystems, rootDisk);
-    const fault = filesystem === undefined ? "is not defined under filesystems" : rootDiskFault(filesystem);
-    if (fault !== undefined)
+    const error = filesystem === undefined ? "is not defined under filesystems" : rootDiskError(filesystem);
+    if (error !== undefined)
       report(
         ["rootDisk"],
-        `${rootDisk} ${fault}; root=disk needs a writable ext4 file system on a single disk`,
+        `${rootDisk} ${error}; root=disk needs a writable ext4 file system on a single disk`,
       );
     return;
   }

@@ -30,21 +30,20 @@ const kept = new WeakMap<CheckedSite, WeakMap<EffectiveSettings, readonly Valida
 export function checkSettings(settings: EffectiveSettings, site: CheckedSite): readonly ValidationError[] {
   let ofSite = kept.get(site);
   if (ofSite === undefined) kept.set(site, (ofSite = new WeakMap()));
-  let findings = ofSite.get(settings);
-  if (findings === undefined) ofSite.set(settings, (findings = findingsOf(settings, site)));
-  return findings;
+  let errors = ofSite.get(settings);
+  if (errors === undefined) ofSite.set(settings, (errors = errorsOf(settings, site)));
+  return errors;
 }
 
-function findingsOf(settings: EffectiveSettings, site: CheckedSite): ValidationError[] {
-  const findings: ValidationError[] = [];
-  const report: Report = (path, message, reason) =>
-    findings.push({ path, message, ...(reason && { reason }) });
+function errorsOf(settings: EffectiveSettings, site: CheckedSite): ValidationError[] {
+  const errors: ValidationError[] = [];
+  const report: Report = (path, message, reason) => errors.push({ path, message, ...(reason && { reason }) });
   checkLinks(settings, report);
   checkInfiniband(settings, report);
   checkAddresses(settings, report);
   for (const address of saidAddresses(settings)) {
-    const fault = siteFault(address, site);
-    if (fault !== undefined) report(address.path, `${address.text} ${fault}`);
+    const error = siteError(address, site);
+    if (error !== undefined) report(address.path, `${address.text} ${error}`);
   }
   checkDisks(settings, report);
   checkFileSystems(settings, report);
@@ -53,11 +52,11 @@ function findingsOf(settings: EffectiveSettings, site: CheckedSite): ValidationE
   checkHealthChecks(settings, report);
   checkHostKeys(settings, report);
   checkFiles(settings, [...mountsOf(settings, site.exports ?? []).keys()], report);
-  return findings;
+  return errors;
 }
 
 /** What keeps an address from being one of the networks that the head serves. */
-function siteFault(
+function siteError(
   address: SaidAddress,
   { networks, address: head, memberAddresses }: CheckedSite,
 ): string | undefined {
@@ -84,9 +83,9 @@ export type CheckedMachine = { ip: Ipv4; macs: readonly string[] };
 
 /** Validates settings against one node's address and MAC addresses. */
 export function checkMachine(settings: EffectiveSettings, machine: CheckedMachine): ValidationError[] {
-  const findings: ValidationError[] = [];
+  const errors: ValidationError[] = [];
   const report: Report = (path, message, reason) =>
-    findings.push({ path, message, ...(reason === undefined ? {} : { reason }) });
+    errors.push({ path, message, ...(reason === undefined ? {} : { reason }) });
   const macs = new Set(machine.macs);
   for (const [name, { mac }] of entriesOf(settings.interfaces)) {
     if (mac !== undefined && !macs.has(mac.toLowerCase()))
@@ -98,7 +97,7 @@ export function checkMachine(settings: EffectiveSettings, machine: CheckedMachin
   }
   checkBootPort(settings, machine, report);
   checkOwnAddress(settings, machine, report);
-  return findings;
+  return errors;
 }
 
 /** Firmware boots by some port: with all of them in bonds that are deaf to it the node would never come up again. */

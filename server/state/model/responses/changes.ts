@@ -11,7 +11,7 @@ import {
   text,
   texts,
 } from "./fields.ts";
-import { reason } from "./problems.ts";
+import { reason } from "./errors.ts";
 import { siteEntrySchema } from "../site-files.ts";
 
 const failures = "The nodes that were not changed, although the change succeeded for the rest of the range.";

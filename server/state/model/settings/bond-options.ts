@@ -24,9 +24,9 @@ export type BondSetting = {
 export function readBondOptions(
   bond: Pick<Bond, "mode" | "options">,
   ports: readonly string[],
-): { settings: BondSetting[]; faults: ValidationError[] } {
+): { settings: BondSetting[]; errors: ValidationError[] } {
   const { mode = defaultBondMode, options = {} } = bond;
-  const faults: ValidationError[] = Object.keys(options)
+  const errors: ValidationError[] = Object.keys(options)
     .filter((option) => !bondOptionRows.some(({ name }) => name === option))
     .map((option) => ({ path: [option], message: unknownText(option) }));
   const settings: BondSetting[] = [];
@@ -35,24 +35,24 @@ export function readBondOptions(
     if (given === undefined) continue;
     const value = readValue(row.value, given, ports);
     if (value === undefined)
-      faults.push({ path: [row.name], message: `expected ${wantedText(row.value)}, found ${shown(given)}` });
+      errors.push({ path: [row.name], message: `expected ${wantedText(row.value)}, found ${shown(given)}` });
     else if (row.modes?.includes(mode) === false)
-      faults.push({
+      errors.push({
         path: [row.name],
         message: `is not supported in mode ${mode}, only in ${row.modes.join(", ")}`,
       });
     else settings.push(settingOf(row, value));
   }
-  faults.push(...errorsBetween(settings));
-  return { settings, faults };
+  errors.push(...errorsBetween(settings));
+  return { settings, errors };
 }
 
 /** Returns all validation errors in a bond's options. */
-export function bondOptionFaults(
+export function bondOptionErrors(
   bond: Pick<Bond, "mode" | "options">,
   ports: readonly string[],
 ): ValidationError[] {
-  return readBondOptions(bond, ports).faults;
+  return readBondOptions(bond, ports).errors;
 }
 
 /** Returns the value of an option, with the items of a list separated by commas. */
@@ -142,21 +142,21 @@ function errorsBetween(settings: readonly BondSetting[]): ValidationError[] {
   const arpInterval = number("arp_interval");
   const miimon = Number(given("miimon") ?? (arpInterval > 0 ? 0 : defaultMiimon));
   const miimonText = given("miimon") ?? `${defaultMiimon} by default`;
-  const faults: ValidationError[] = [];
+  const errors: ValidationError[] = [];
   if (miimon > 0 && arpInterval > 0)
-    faults.push({
+    errors.push({
       path: ["arp_interval"],
       message: "cannot be combined with miimon: a bond uses either ARP or MII link monitoring",
     });
   for (const option of ["updelay", "downdelay", "peer_notif_delay"]) {
     const delay = number(option);
     if (delay > 0 && arpInterval > 0)
-      faults.push({ path: [option], message: "requires miimon and cannot be combined with arp_interval" });
-    else if (delay > 0 && miimon === 0) faults.push({ path: [option], message: "requires a miimon above 0" });
+      errors.push({ path: [option], message: "requires miimon and cannot be combined with arp_interval" });
+    else if (delay > 0 && miimon === 0) errors.push({ path: [option], message: "requires a miimon above 0" });
     else if (miimon > 0 && delay % miimon !== 0)
-      faults.push({ path: [option], message: `must be a multiple of miimon (${miimonText})` });
+      errors.push({ path: [option], message: `must be a multiple of miimon (${miimonText})` });
   }
-  return faults;
+  return errors;
 }
 
 function unknownText(option: string): string {

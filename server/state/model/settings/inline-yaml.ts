@@ -26,8 +26,8 @@ export function readSettingValue(
   const schema = schemaAt(path);
   if (z.safeParse(schema, value).success) return { value };
   const yaml = parsePlacedYaml(`{value: ${masked}}`, "", { schema: z.object({ value: schema }) });
-  const [fault] = [...yaml.faults, ...yaml.unclear];
-  if (fault !== undefined) return { error: fault.message };
+  const [error] = [...yaml.errors, ...yaml.unclear];
+  if (error !== undefined) return { error: error.message };
   const { value: parsed, ...rest } = yaml.value as { value: unknown };
   if (Object.keys(rest).length > 0) return { error: "there is text after the closing brace or bracket" };
   return { value: withNotations(unmasked(parsed), shape) };

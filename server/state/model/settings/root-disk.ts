@@ -2,7 +2,7 @@ import type { ImageVersion } from "../image.ts";
 import type { EffectiveSettings, FileSystem } from "./settings.ts";
 
 /** Returns why the initrd cannot read a root file from this file system, or undefined if it can. */
-export function rootDiskFault({ on, type, options = [] }: FileSystem): string | undefined {
+export function rootDiskError({ on, type, options = [] }: FileSystem): string | undefined {
   if (on === undefined || "array" in on) return "is not on a single disk";
   if (type !== "ext4") return "is not ext4";
   return options.includes("ro") ? "is mounted read-only" : undefined;
@@ -11,7 +11,7 @@ export function rootDiskFault({ on, type, options = [] }: FileSystem): string | 
 /** Returns the mount points of the file systems that can hold root files. */
 export function rootDiskCandidates({ filesystems = {} }: EffectiveSettings): string[] {
   return Object.entries(filesystems).flatMap(([name, each]) =>
-    rootDiskFault(each) === undefined ? [name] : [],
+    rootDiskError(each) === undefined ? [name] : [],
   );
 }
 

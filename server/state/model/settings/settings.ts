@@ -33,11 +33,11 @@ export type NodeMount = Entry<EffectiveSettings["mounts"]>;
 export type NodeFile = Entry<EffectiveSettings["files"]>;
 
 /** Validates settings from a request or a file. Error paths are relative to the settings: `["bonds", "bond0", "mode"]`. */
-export function readSettings(value: unknown): { settings: Settings } | { faults: ValidationError[] } {
+export function readSettings(value: unknown): { settings: Settings } | { errors: ValidationError[] } {
   const given = withoutByteArrays(value);
   const result = settingsSchema.safeParse(given, plainMessages);
-  const faults = [...protoKeyErrors(given), ...(result.error?.issues.flatMap(issueErrors) ?? [])];
-  return result.success && faults.length === 0 ? { settings: result.data } : { faults };
+  const errors = [...protoKeyErrors(given), ...(result.error?.issues.flatMap(issueErrors) ?? [])];
+  return result.success && errors.length === 0 ? { settings: result.data } : { errors };
 }
 
 /** Converts the byte arrays that YAML's `!!binary` tag produces to `FileContent`, which the schema accepts. */

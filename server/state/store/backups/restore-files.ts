@@ -1,7 +1,7 @@
 import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, readFileSync, statSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { stateArea } from "../head-areas.ts";
-import { type Area, claim, obstaclesIn } from "../../../base/os/ownership.ts";
+import { type Area, claim, foreignFilesIn } from "../../../base/os/ownership.ts";
 import { orUndefined } from "../../../base/lib/errors.ts";
 import { replaceFile } from "../../../base/os/files.ts";
 import {
@@ -46,7 +46,7 @@ export function planFiles(files: readonly StoredFile[], paths: HeadPaths, places
     if (taken.has(path)) continue;
     taken.add(path);
     if (file.content === undefined) directoryModes.set(path, file.mode);
-    const isBlocked = areasOf({ ...file, path }).some((area) => obstaclesIn(area).length > 0);
+    const isBlocked = areasOf({ ...file, path }).some((area) => foreignFilesIn(area).length > 0);
     if (!isBlocked && isFree(base, path)) plan.missing.push({ ...file, path });
     else if (file.content !== undefined && !hasContent(path, file.content))
       plan.differing.push({ ...file, path });

@@ -2,8 +2,8 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, renameSync } from "node:
 import { copyFile } from "node:fs/promises";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { claimNewState, obstaclesToNewState, stateRoot } from "../head-areas.ts";
-import { isClaimed, refuseObstacles } from "../../../base/os/ownership.ts";
+import { claimNewState, foreignFilesForNewState, stateRoot } from "../head-areas.ts";
+import { isClaimed, refuseForeignFiles } from "../../../base/os/ownership.ts";
 import { restoreStaging } from "../head-files.ts";
 import { removeTreeSync } from "../../../../common/remove-tree.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
@@ -57,7 +57,7 @@ export async function restoreBackup(
   try {
     // A head of a release without records may have lost its database and its backups, but not its other files.
     const isNew = !isClaimed(stateRoot(stateDirectory));
-    if (isNew) refuseObstacles(obstaclesToNewState(stateDirectory));
+    if (isNew) refuseForeignFiles(foreignFilesForNewState(stateDirectory));
     if (dryRunIn === undefined) {
       checkNotInUse(stateDirectory);
       mkdirSync(stateDirectory, { recursive: true, mode: 0o711 });

@@ -109,11 +109,11 @@ export class LeaseLog {
     if (next?.state === "whole" && next.add(lines)) return await this.#replaceBy(next);
     if (next?.state === "failed") {
       this.#next = undefined;
-      this.#postpone(next.fault);
+      this.#postpone(next.error);
       await next.discard();
     }
     const current = this.#current;
-    if (current === undefined) throw next?.fault;
+    if (current === undefined) throw next?.error;
     try {
       current.add(lines);
     } catch (error) {
@@ -175,9 +175,9 @@ export class LeaseLog {
   }
 
   /** Delays the next compaction after a failed one. The old file stays in use. */
-  #postpone(fault: unknown): void {
+  #postpone(error: unknown): void {
     if (this.#current !== undefined) this.#mostBytes = this.#current.length + this.#roomBytes / 8;
-    this.#log.warn({ error: messageOf(fault) }, "could not compact the lease file");
+    this.#log.warn({ error: messageOf(error) }, "could not compact the lease file");
   }
 }
 
@@ -200,7 +200,7 @@ export async function keepFormerLeases(stateDirectory: string, leases: readonly 
 class Rewriting {
   readonly file: AppendFile;
   state: "writing" | "whole" | "failed" = "writing";
-  fault: unknown;
+  error: unknown;
   #syncedSize = 0;
   /** Resolves when the new file is complete or the compaction has failed. */
   readonly ended: Promise<void>;
@@ -260,12 +260,12 @@ class Rewriting {
       this.#syncedSize = size;
       await this.file.sync();
     } else await nextTurn();
-    if (this.state === "failed") throw this.fault;
+    if (this.state === "failed") throw this.error;
   }
 
   #fail(error: unknown): void {
     if (this.state === "failed") return;
     this.state = "failed";
-    this.fault = error;
+    this.error = error;
   }
 }

@@ -85,11 +85,11 @@ function credentialsOf(
     });
   const mungeKey = request.mungeKey ?? setup?.mungeKey;
   if (controller === undefined || mungeKey === undefined) {
-    const fault = {
+    const error = {
       path: [controller === undefined ? "controller" : "mungeKey"],
       message: "an existing controller needs both its host and its MUNGE key",
     };
-    throw new AppError("invalid", "invalid request", { faults: [fault] });
+    throw new AppError("invalid", "invalid request", { errors: [error] });
   }
   if (request.accounting === true || request.enforceLimits === true || (request.powerOffIdleSeconds ?? 0) > 0)
     throw new AppError(

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { mkdir, rename } from "node:fs/promises";
 import { join } from "node:path";
-import { refuseObstacles, surveyEntry } from "../../../base/os/ownership.ts";
+import { refuseForeignFiles, surveyEntry } from "../../../base/os/ownership.ts";
 import { slurmCopy } from "../../../state/store/head-files.ts";
 import { removeTree } from "../../../../common/remove-tree.ts";
 import { AppError } from "../../../base/lib/errors.ts";
@@ -39,7 +39,7 @@ export async function copyState(
   await mkdir(backups, { recursive: true, mode: 0o700 });
   // A head that is killed meanwhile must leave nothing that looks like a complete copy.
   const copy = join(backups, "slurm-incomplete");
-  refuseObstacles(surveyEntry(copy, slurmCopy).foreign);
+  refuseForeignFiles(surveyEntry(copy, slurmCopy).foreign);
   await removeTree(copy);
   await mkdir(copy, { mode: 0o700 });
   const commands = [

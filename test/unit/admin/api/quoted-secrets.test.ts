@@ -110,7 +110,7 @@ test("a viewer sees that Slurm rejected the site's file, but not the line", asyn
     components,
     leaseHolder: () => undefined,
     leases: () => [],
-    faults: () => [],
+    bootProblems: () => [],
   });
   await expectHidden(/slurm\.conf is invalid and was not applied/);
 });

@@ -65,7 +65,7 @@ test("an unknown disk is reported by field path by the service, and by flag by t
   const message = "n1 has no disk sdb";
   await assert.rejects(core.useCases.diskWipes.request(request), (error) => {
     assert.ok(error instanceof AppError);
-    assert.deepEqual(error.faults, [{ path: ["disks"], message }]);
+    assert.deepEqual(error.errors, [{ path: ["disks"], message }]);
     return true;
   });
   assert.deepEqual(await send("POST", "/api/wipe-disks", request), {

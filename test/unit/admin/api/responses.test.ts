@@ -108,7 +108,7 @@ async function recordActivity({ directory, tracker, storage: watch, ...core }: C
         expiresAtMs: atMs + 1,
       },
     ],
-    faults: () => [],
+    bootProblems: () => [],
   });
 }
 

@@ -7,7 +7,7 @@ import { test, type TestContext } from "node:test";
 import express from "express";
 import { streamEvents } from "../../../../server/admin/api/event-stream.ts";
 import { createApiListener } from "../../../../server/admin/api/listener.ts";
-import { problemSchema } from "../../../../server/state/model/responses/problems.ts";
+import { problemDetailsSchema } from "../../../../server/state/model/responses/errors.ts";
 import { type Core, openCore } from "../../../../server/wiring/core.ts";
 import type { AppError } from "../../../../server/base/lib/errors.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
@@ -30,7 +30,7 @@ async function setUp(t: TestContext) {
   ): Promise<ProblemDetails> => {
     const response = await api.send(line, secret, body, headers);
     assert.match(response.headers.get("content-type") ?? "", /^application\/problem\+json/, line);
-    const details = problemSchema.parse(await response.json());
+    const details = problemDetailsSchema.parse(await response.json());
     assert.equal(details.status, response.status);
     return details;
   };
@@ -225,7 +225,7 @@ test("the configuration requires TLS for every address other than loopback", () 
   for (const address of invalid)
     assert.throws(
       () => configIn("/x", `api: { address: ${address} }`),
-      ({ faults }: AppError) => faults.map(({ path }) => path.join(".")).join() === "api.address",
+      ({ errors }: AppError) => errors.map(({ path }) => path.join(".")).join() === "api.address",
       address,
     );
 });

@@ -47,7 +47,7 @@ export async function serveDashboard(t: TestContext, extra = ""): Promise<Served
     components: () => [],
     leaseHolder: () => undefined,
     leases: () => [],
-    faults: () => [],
+    bootProblems: () => [],
   };
   core.setRunning({ ...running, listener: () => ({ url }) });
   for (const { start, stop } of [core.useCases.problems, core.useCases.rack]) {

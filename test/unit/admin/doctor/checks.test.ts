@@ -192,9 +192,9 @@ describe("doctor on a head", () => {
     assert.equal(check.fix, "apt-get install pxelinux syslinux-common");
   });
   it("settings that the configuration of today does not allow", () => {
-    const faults = Array.from({ length: 30 }, (_, at) => ({ place: `n${at}: bonds.bond0`, message: "no" }));
+    const errors = Array.from({ length: 30 }, (_, at) => ({ place: `n${at}: bonds.bond0`, message: "no" }));
     assert.equal(find(head({}), "settings").state, "ok");
-    const check = find(head({ store: { status, images: [image], faults } }), "settings");
+    const check = find(head({ store: { status, images: [image], faults: errors } }), "settings");
     assert.equal(check.state, "fail");
     assert.match(check.detail, /\nn0: bonds\.bond0: no\n.*\nn19: bonds\.bond0: no\nand 10 more$/s);
   });
@@ -333,10 +333,10 @@ describe("doctor on a head", () => {
 
 describe("doctor on Secure Boot", () => {
   it("warns about a kernel that shim would reject, if a node uses shim", () => {
-    const secureBootFault = () => ({ stops: "kernel", message: "not signed", hint: "sign it" }) as const;
+    const secureBootProblem = () => ({ stops: "kernel", message: "not signed", hint: "sign it" }) as const;
     const warnings = (loaders: StatusResponse["loaders"]): Check[] =>
       head({
-        secureBootFault,
+        secureBootProblem,
         store: { status: { ...status, loaders }, images: [image], faults: [] },
       }).filter(({ name }) => name === "secure boot");
     assert.deepEqual(warnings(["ipxe"]), []);

@@ -43,7 +43,7 @@ test("names follow the order of the arguments, also for a machine that two lists
 test("a range with another number of names is refused, with the rows that were not read", () => {
   assert.throws(
     () => named("Model,Serial,Order\nR660,AAA1,4711\nR660,TBD,4711\nR660,BBB2,4711\n", "n[1-3]"),
-    ({ message, faults }) => /has 3 names, but .* is 2$/.test(message) && faults[0].source.endsWith(":3"),
+    ({ message, errors }) => /has 3 names, but .* is 2$/.test(message) && errors[0].source.endsWith(":3"),
   );
 });
 

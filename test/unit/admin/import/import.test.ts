@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { describeError } from "../../../../server/cli/output/problem.ts";
+import { describeError } from "../../../../server/cli/output/errors.ts";
 import { type Format, formats } from "../../../../server/admin/import/formats.ts";
 import { readCluster } from "../../../../server/state/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../../server/state/inventory/file/write-cluster.ts";
@@ -17,7 +17,7 @@ describe("an import", () => {
       const { description, notes } = importTexts(readFileSync(path, "utf8"));
       const cluster = writeCluster(description, { secrets: false });
       assert.deepEqual(
-        readCluster(cluster.replaceAll(/^ +ip: unknown.*\n/gm, ""), "cluster.yaml").faults,
+        readCluster(cluster.replaceAll(/^ +ip: unknown.*\n/gm, ""), "cluster.yaml").errors,
         [],
       );
       const report = notes

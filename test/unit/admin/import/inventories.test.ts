@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { describeError } from "../../../../server/cli/output/problem.ts";
+import { describeError } from "../../../../server/cli/output/errors.ts";
 import { check, importTexts, lostItems, nodeLines } from "../../../support/inventory/importing.ts";
 
 const [a, b] = ["02:00:00:00:00:01", "02:00:00:00:00:02"];

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
-import { describeError, exitStatusOfError } from "../../../../server/cli/output/problem.ts";
+import { describeError, exitStatusOfError } from "../../../../server/cli/output/errors.ts";
 import { temporaryDirectory } from "../../../support/general/temporary.ts";
 import { provisionOrThrow } from "../../cli/in-process.ts";
 

@@ -10,7 +10,7 @@ function lines(count: number, line: (index: number) => string): string {
 }
 
 function yamlError(text: string): string | undefined {
-  return parsePlacedYaml(text, "f").faults[0]?.message;
+  return parsePlacedYaml(text, "f").errors[0]?.message;
 }
 
 test("YAML past a limit is refused with the limit's name", () => {

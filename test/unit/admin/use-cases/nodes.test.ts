@@ -29,7 +29,7 @@ async function errorsOf(change: Promise<unknown>): Promise<readonly ValidationEr
     (reason: unknown) => reason,
   );
   assert.ok(error instanceof AppError, String(error));
-  return error.faults;
+  return error.errors;
 }
 
 test("adds nodes from typed values and returns what each node got", async (t) => {

@@ -126,8 +126,8 @@ test("keys that JavaScript objects inherit are refused, not ignored", async (t) 
     );
   assert.throws(
     () => parseConfig("options: {__proto__: 1}", "p.yaml"),
-    (error: { faults: Parameters<typeof formatError>[0][] }) =>
-      error.faults.some(({ message }) => message.includes("reserved")),
+    (error: { errors: Parameters<typeof formatError>[0][] }) =>
+      error.errors.some(({ message }) => message.includes("reserved")),
   );
 });
 

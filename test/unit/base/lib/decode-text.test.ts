@@ -34,7 +34,7 @@ describe("decodeText", () => {
     assert.match(decodeText(Buffer.from("a: 1 # café\n", "latin1"), "f", { exact: true }), /^a: 1 # caf/);
     assert.throws(
       () => decodeText(Buffer.from(`# é\n${text}`, "latin1"), "f", { exact: true }),
-      (error) => error instanceof AppError && error.faults[0]?.source === "f:2",
+      (error) => error instanceof AppError && error.errors[0]?.source === "f:2",
     );
   });
 

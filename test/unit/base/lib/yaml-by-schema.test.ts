@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { valuesOf } from "../../../../server/cli/commands/setup/init-values.ts";
-import { describeError } from "../../../../server/cli/output/problem.ts";
+import { describeError } from "../../../../server/cli/output/errors.ts";
 import { parseConfig } from "../../../../server/state/config/load.ts";
 import { optionText } from "../../../../server/state/dhcp-options/option-text.ts";
 import { readDerivedDefinition } from "../../../../server/nodes/image/edit/derived-definition.ts";
@@ -29,8 +29,8 @@ const cluster = (lines: string) =>
   readCluster(`version: 1\nnodes:\n  n1:\n${lines.replaceAll(/^/gm, "    ")}`, "c.yaml");
 
 function node(lines: string) {
-  const { faults, description } = cluster(lines);
-  assert.deepEqual(faults, []);
+  const { errors, description } = cluster(lines);
+  assert.deepEqual(errors, []);
   return description.nodes[0];
 }
 
@@ -219,7 +219,7 @@ describe("single values", () => {
       errorOf(() =>
         image(t, "packages: {a: b}\npackagesByArchitecture: {vax: []}\nrepositories: [{components: []}, 5]"),
       ),
-      ...cluster("macs: {a: b}\nsshHostKey: 5\nsettings: {vlans: {v: {routes: [5]}}}").faults.map(
+      ...cluster("macs: {a: b}\nsshHostKey: 5\nsettings: {vlans: {v: {routes: [5]}}}").errors.map(
         formatError,
       ),
     ].join("\n");

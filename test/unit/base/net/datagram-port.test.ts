@@ -147,10 +147,10 @@ test("pinned datagrams to one client arrive one by one, whatever travels togethe
 });
 
 test("a datagram that the kernel refuses costs no other", async (t) => {
-  const faults: unknown[] = [];
+  const errors: unknown[] = [];
   const port = await openPort(t, {
     onDatagram: () => undefined,
-    onSendFault: (fault) => faults.push(fault),
+    onSendError: (error) => errors.push(error),
   });
   const client = await openClient(t);
   port.send(Buffer.from("one"), localhostNumber, client.port);
@@ -158,16 +158,16 @@ test("a datagram that the kernel refuses costs no other", async (t) => {
   port.send(Buffer.from("two"), localhostNumber, client.port);
   await client.count(2);
   assert.deepEqual(client.received.map(String), ["one", "two"]);
-  assert.deepEqual(faults, [{ name: "EINVAL", address: localhostNumber, port: 0 }]);
+  assert.deepEqual(errors, [{ name: "EINVAL", address: localhostNumber, port: 0 }]);
   assert.equal(port.status().unsent, 1);
 });
 
 test("clients whose ports are closed cost no other, nor the process", async (t) => {
-  const faults: unknown[] = [];
+  const errors: unknown[] = [];
   const port = await openPort(t, {
     onDatagram: () => undefined,
-    onSendFault: (fault) => faults.push(fault),
-    onError: (error) => faults.push(error),
+    onSendError: (error) => errors.push(error),
+    onError: (error) => errors.push(error),
   });
   const gone = await openClient(t);
   const here = await openClient(t);
@@ -179,7 +179,7 @@ test("clients whose ports are closed cost no other, nor the process", async (t) 
     port.send(Buffer.from("here"), localhostNumber, here.port);
     await here.count(index);
   }
-  assert.deepEqual(faults, []);
+  assert.deepEqual(errors, []);
   assert.equal(port.status().unsent, 0);
 });
 

@@ -18,7 +18,7 @@ function render(source: string, view: object): string {
   return createTemplates(directory, "templates/x").render(name, view);
 }
 
-function faultOf(source: string, view: object = {}): string {
+function errorOf(source: string, view: object = {}): string {
   const name = `t${count}`;
   try {
     render(source, view);
@@ -26,8 +26,8 @@ function faultOf(source: string, view: object = {}): string {
     assert.ok(error instanceof AppError, String(error));
     assert.equal(error.code, "invalid");
     assert.equal(error.message, `cannot render the template templates/x/${name}.hbs`);
-    assert.equal(error.faults.length, 1);
-    const { place, message } = toErrorDetail(error.faults[0] ?? assert.fail());
+    assert.equal(error.errors.length, 1);
+    const { place, message } = toErrorDetail(error.errors[0] ?? assert.fail());
     assert.ok(place.startsWith(`templates/x/${name}.hbs`), place);
     return `${place.slice(`templates/x/${name}.hbs`.length)} ${message}`;
   }
@@ -44,37 +44,37 @@ describe("template engine", () => {
   });
 
   it("names file, line and variable of what is missing, wherever it is used", () => {
-    assert.equal(faultOf("a\nb {{host}}\n"), ':2 undefined variable "host"');
-    assert.equal(faultOf("\n\n{{node.name}}", { node: {} }), ':3 undefined variable "name"');
-    assert.equal(faultOf("{{node.name}}"), ':1 undefined variable "name"');
-    assert.equal(faultOf("\n{{#if dns}}x{{/if}}"), ':2 undefined variable "dns"');
-    assert.equal(faultOf("\n{{#each nodes}}x{{/each}}"), ':2 undefined variable "nodes"');
-    assert.equal(faultOf("{{#each l}}\n{{x}}{{/each}}", { l: [{ y: 1 }] }), ':2 undefined variable "x"');
-    assert.equal(faultOf("{{shell token}}"), ':1 undefined variable "token"');
-    assert.equal(faultOf("{{@root.p}}"), ':1 undefined variable "p"');
+    assert.equal(errorOf("a\nb {{host}}\n"), ':2 undefined variable "host"');
+    assert.equal(errorOf("\n\n{{node.name}}", { node: {} }), ':3 undefined variable "name"');
+    assert.equal(errorOf("{{node.name}}"), ':1 undefined variable "name"');
+    assert.equal(errorOf("\n{{#if dns}}x{{/if}}"), ':2 undefined variable "dns"');
+    assert.equal(errorOf("\n{{#each nodes}}x{{/each}}"), ':2 undefined variable "nodes"');
+    assert.equal(errorOf("{{#each l}}\n{{x}}{{/each}}", { l: [{ y: 1 }] }), ':2 undefined variable "x"');
+    assert.equal(errorOf("{{shell token}}"), ':1 undefined variable "token"');
+    assert.equal(errorOf("{{@root.p}}"), ':1 undefined variable "p"');
   });
 
   it("prints text and numbers as they are, side by side, and nothing else", () => {
     assert.equal(render("{{a}}{{b}}{{c}}", { a: 1, b: 2, c: true }), "12true");
-    assert.equal(faultOf("\n{{x}}", { x: null }), ":2 expected a string, number or boolean, got null");
+    assert.equal(errorOf("\n{{x}}", { x: null }), ":2 expected a string, number or boolean, got null");
     assert.equal(
-      faultOf("\n{{x}}", { x: undefined }),
+      errorOf("\n{{x}}", { x: undefined }),
       ":2 expected a string, number or boolean, got undefined",
     );
     assert.equal(
-      faultOf("{{#each x}}\n{{this}}{{/each}}", { x: [{}] }),
+      errorOf("{{#each x}}\n{{this}}{{/each}}", { x: [{}] }),
       ":2 expected a string, number or boolean, got object",
     );
-    assert.equal(faultOf("{{x}}", { x: ["a"] }), ":1 expected a string, number or boolean, got a list");
+    assert.equal(errorOf("{{x}}", { x: ["a"] }), ":1 expected a string, number or boolean, got a list");
   });
 
   it("names file and line of a text that is no template", () => {
-    assert.equal(faultOf("a\n\n{{{\n"), ":3 Handlebars syntax error");
-    assert.equal(faultOf("\nhunter2 {{!-- x"), ":2 Handlebars syntax error");
-    assert.match(faultOf("\n{{#if x}}{{/each}}", { x: 1 }), /^:2 if doesn't match each$/);
-    assert.equal(faultOf("\n{{upper x}}", { x: 1 }), ':2 unknown helper "upper"');
-    assert.match(faultOf("\n{{> other}}"), /^:2 partials .* are not supported/);
-    assert.match(faultOf("\n{{#each x as |y|}}{{y}}{{/each}}", { x: [] }), /^:2 block parameters/);
+    assert.equal(errorOf("a\n\n{{{\n"), ":3 Handlebars syntax error");
+    assert.equal(errorOf("\nhunter2 {{!-- x"), ":2 Handlebars syntax error");
+    assert.match(errorOf("\n{{#if x}}{{/each}}", { x: 1 }), /^:2 if doesn't match each$/);
+    assert.equal(errorOf("\n{{upper x}}", { x: 1 }), ':2 unknown helper "upper"');
+    assert.match(errorOf("\n{{> other}}"), /^:2 partials .* are not supported/);
+    assert.match(errorOf("\n{{#each x as |y|}}{{y}}{{/each}}", { x: [] }), /^:2 block parameters/);
   });
 
   it("takes a changed file into use, and keeps a compiled one otherwise", () => {

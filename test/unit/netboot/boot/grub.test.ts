@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { loaderFaults, loaderFilesOf } from "../../../../server/netboot/boot/head-faults.ts";
+import { loaderProblems, loaderFilesOf } from "../../../../server/netboot/boot/boot-problems.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
 import { placesOfLoader } from "../../../../server/state/model/arch.ts";
 import { openTftp } from "./tftp-scene.ts";
@@ -127,7 +127,7 @@ test("GRUB never reaches a prompt, because every script only prints, loads, boot
 test("why accepts shim from the site's loader directory, and names the package if shim is missing", async (t) => {
   const { files } = await openTftp(t);
   const shimProblems = (): string[] =>
-    loaderFaults(loaderFilesOf("uefi-x64", "shim"), () => [files]).map(
+    loaderProblems(loaderFilesOf("uefi-x64", "shim"), () => [files]).map(
       ({ message, hint }) => `${message}: ${hint}`,
     );
   writeFileSync(join(files, "undionly.kpxe"), "iPXE");
@@ -147,7 +147,7 @@ test("why searches all loader directories", async (t) => {
   const { files } = await openTftp(t);
   const needed = ["bios", "uefi-x64"].flatMap((firmware) => loaderFilesOf(firmware, "grub"));
   const missing = (places: readonly string[]): string[] =>
-    loaderFaults(needed, () => places).map(({ message }) => message);
+    loaderProblems(needed, () => places).map(({ message }) => message);
   const [bios, grub] = ["undionly.kpxe", "grubnetx64.efi"].map(
     (file) => `the boot loader ${join(files, file)} is missing`,
   );

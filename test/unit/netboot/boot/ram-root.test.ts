@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { imageFaults } from "../../../../server/netboot/boot/head-faults.ts";
+import { imageProblems } from "../../../../server/netboot/boot/boot-problems.ts";
 import { openBootRack } from "../../../support/netboot/boot-rack.ts";
 import { until } from "../../../support/general/until.ts";
 
@@ -88,8 +88,8 @@ test("an image without a squashfs cannot boot with a root in RAM, and the reason
   assert.match(script, /on the head, run: provision build-image debian-13/);
   const node = rack.directory.byName("n1");
   assert.ok(node);
-  const [fault] = imageFaults(rack.bootPlans.planOf(node));
-  assert.match(fault?.message ?? "", /without the squashfs file/);
+  const [problem] = imageProblems(rack.bootPlans.planOf(node));
+  assert.match(problem?.message ?? "", /without the squashfs file/);
   const other = await (await fetch(`${rack.base}/boot/52-54-00-00-00-02/script.ipxe`)).text();
   assert.match(rootOf(other) ?? "", /^nfs4:/, "by NFS it boots");
 });

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { execaSync } from "execa";
-import { secureBootFault, SignedLoaders } from "../../../../server/netboot/boot/secure-boot.ts";
+import { secureBootProblem, SignedLoaders } from "../../../../server/netboot/boot/secure-boot.ts";
 import { offerSignedLoaders } from "../../../../server/nodes/image/adapt/signed-loaders.ts";
 import { loaderImage, placesOfLoader } from "../../../../server/state/model/arch.ts";
 import type { ImageVersion } from "../../../../server/state/model/image.ts";
@@ -37,7 +37,7 @@ test("a kernel that the shim has no certificate for is reported, until the image
   const site = temporaryDirectory(t);
   const kernel = join(tree.root, "boot/vmlinuz");
   const image = { name: "el", architecture: "amd64", root: tree.root, kernel } as ImageVersion;
-  const message = (places: readonly string[]) => secureBootFault(image, places)?.message;
+  const message = (places: readonly string[]) => secureBootProblem(image, places)?.message;
   tree.write("/boot/vmlinuz", rocky.kernel);
   writeFileSync(join(site, "shimx64.efi"), other.shim);
   assert.match(message([site]) ?? "", /shimx64\.efi has no certificate of "Rocky Secure Boot CA"/);
@@ -69,10 +69,10 @@ test("a node gets the shim that trusts its kernel, with the GRUB beside it, whic
   tree.write("/vmlinuz", debian.kernel);
   tree.write(`/${loaderImage.directory}/shimx64.efi`, other.shim);
   assert.deepEqual(afterSite(), [tree.root, tree.root], "without a trusting shim, the order stays");
-  assert.match(secureBootFault(image, [site, signed])?.hint ?? "", /^provision build-image debian-13/);
+  assert.match(secureBootProblem(image, [site, signed])?.hint ?? "", /^provision build-image debian-13/);
   tree.write(`/${loaderImage.signedDirectory}/shimx64.efi`, debian.shim);
   assert.deepEqual(afterSite(), [signed, signed]);
-  assert.equal(secureBootFault(image, [site, signed]), undefined);
+  assert.equal(secureBootProblem(image, [site, signed]), undefined);
 });
 
 test("an image offers its shim only together with its GRUB, and Debian leaves both to the head", (t) => {

@@ -26,7 +26,7 @@ const anna: Ask = { mac: "52:54:00:00:00:0a" };
 function options(...texts: string[]): DhcpOption[] {
   return texts.map((text) => {
     const given = readOptionText(text);
-    if ("fault" in given) throw new Error(given.fault);
+    if ("error" in given) throw new Error(given.error);
     return given.option;
   });
 }

@@ -52,7 +52,7 @@ class Wire {
     return {
       port: 67,
       send: (bytes, address, port) => {
-        if (this.failure !== undefined) handlers.onSendFault?.({ name: this.failure, address, port });
+        if (this.failure !== undefined) handlers.onSendError?.({ name: this.failure, address, port });
         else this.sent.push({ packet: decode(Buffer.from(bytes)), port, address: ipv4FromNumber(address) });
       },
       sendPinned: () => assert.fail("DHCP has no such replies"),

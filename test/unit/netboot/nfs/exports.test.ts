@@ -81,7 +81,7 @@ describe("errors of exports", () => {
     ]);
     assert.throws(
       () => exportsOf({ ...config, imageStore: "images", sharedDirectory: "/srv/a b" }),
-      (error) => error instanceof AppError && error.code === "invalid" && error.faults.length === 2,
+      (error) => error instanceof AppError && error.code === "invalid" && error.errors.length === 2,
     );
   });
 

@@ -197,10 +197,10 @@ function opens(file: ServedFile | undefined): OpenFile {
   return () => Promise.resolve(file);
 }
 
-function fails(fault: Error): OpenFile {
+function fails(error: Error): OpenFile {
   return async () => {
     await Promise.resolve();
-    throw fault;
+    throw error;
   };
 }
 

@@ -131,14 +131,14 @@ test("a node without a MAC gets the command to set one", () => {
 
 test("a kernel that is missing on the head is reported with the refusal and its fix", () => {
   const refused = { kind: "refused", step: "kernel", message: "/store/vmlinuz is missing" };
-  const fault = {
+  const problem = {
     stops: "kernel",
     message: "the kernel /store/vmlinuz is missing",
     hint: "provision build-image debian-13 --force",
   } as const;
-  const answer = diagnose(caseOf("script", timeline(3, refused), 2000, { bootProblems: [fault] }));
+  const answer = diagnose(caseOf("script", timeline(3, refused), 2000, { bootProblems: [problem] }));
   assert.match(answer.summary, /^n1 cannot boot: \/store\/vmlinuz is missing$/);
-  assert.equal(answer.tryNext[0], fault.hint);
+  assert.equal(answer.tryNext[0], problem.hint);
 });
 
 test("a refusal is no longer reported once the boot has passed that step", () => {
@@ -154,12 +154,12 @@ test("a refused credential is not reported as the cause of a failed boot", () =>
 
 test("for a failed root mount, the summary prefers the head's problem and the findings include the node's error", () => {
   const failed = { kind: "failed", message: "mount.nfs4: Connection refused\nmore" };
-  const fault = {
+  const problem = {
     stops: "root",
     message: "the NFS server is failed: died ten times",
     hint: "provision status",
   } as const;
-  const answer = diagnose(caseOf("failed", timeline(7, failed), 3000, { bootProblems: [fault] }));
+  const answer = diagnose(caseOf("failed", timeline(7, failed), 3000, { bootProblems: [problem] }));
   assert.match(answer.summary, /failed to mount its root file system 3\.0 s ago: the NFS server is failed/);
   assert.ok(answer.findings.some((finding) => finding.includes("mount.nfs4: Connection refused")));
   assert.equal(answer.steps.find((step) => step.step === "root")?.state, "failed");

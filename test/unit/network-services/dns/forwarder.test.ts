@@ -179,7 +179,7 @@ for (const [response, otherwise] of Object.entries({ REFUSED: refusing, SERVFAIL
     }
   });
 
-for (const [text, fault] of Object.entries({
+for (const [text, error] of Object.entries({
   "does not respond": silent,
   "refuses the head's queries": refusing,
   "responds only with SERVFAIL": failing,
@@ -188,7 +188,7 @@ for (const [text, fault] of Object.entries({
     let behavior = serving("site.test", refusing);
     const scene = await setUp(t, [(query) => behavior(query)]);
     await lookUp(scene.forwarder, "licence.site.test");
-    behavior = fault;
+    behavior = error;
     for (const head of [scene, scene.start(scene.health.records())]) {
       await head.probe(1);
       assert.deepEqual(head.findings(), []);

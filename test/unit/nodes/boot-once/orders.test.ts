@@ -3,7 +3,7 @@ import { hash, randomBytes } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { firmwareObstacle, programFormat } from "../../../../server/state/model/program-format.ts";
+import { firmwareRefusal, programFormat } from "../../../../server/state/model/program-format.ts";
 import { offlineHead } from "../../../support/head/offline-head.ts";
 import { bootOnceScene, programBytes } from "./scene.ts";
 
@@ -76,7 +76,7 @@ test("an upload arrives in pieces, resumes, and is checked against its digest an
     assert.deepEqual(await bootOnce.upload({ ...piece, offset }), { received: 1000 });
   const request = { range: "n1", kind: "kernel", program: { name: "/etc/passwd", sha256 } } as const;
   await assert.rejects(bootOnce.order(request, "anna"), {
-    faults: [{ path: ["/etc/passwd"], message: "has not been uploaded" }],
+    errors: [{ path: ["/etc/passwd"], message: "has not been uploaded" }],
   });
   await run("boot-once", "n1", ...kernel, "--initrd", file("large", content), "--yes");
   assert.ok(readFileSync(core.oneTimeFiles.pathOf(sha256)).equals(content));
@@ -109,17 +109,17 @@ test("an order survives a restart, and neither a rollback nor a restore brings i
 });
 
 test("the format of a program decides which firmware can start it", () => {
-  const obstacle = (options: Parameters<typeof programBytes>[0], firmware: string, usesGrub = false) =>
-    firmwareObstacle({ kind: "kernel", format: programFormat(programBytes(options)) }, firmware, usesGrub) ??
+  const refusal = (options: Parameters<typeof programBytes>[0], firmware: string, usesGrub = false) =>
+    firmwareRefusal({ kind: "kernel", format: programFormat(programBytes(options)) }, firmware, usesGrub) ??
     "";
   assert.equal(
-    obstacle({}, "bios") + obstacle({}, "uefi-x64-http") + obstacle({ efi: 0 }, "uefi-x64", true),
+    refusal({}, "bios") + refusal({}, "uefi-x64-http") + refusal({ efi: 0 }, "uefi-x64", true),
     "",
   );
-  assert.equal(obstacle({ linux: false, efi: 0xaa64 }, "uboot-arm64", true), "");
-  assert.match(obstacle({ efi: 0 }, "uefi-x64"), /no EFI stub/);
-  assert.match(obstacle({ linux: false }, "bios"), /not an x86 kernel/);
-  assert.match(obstacle({}, "raspberry-pi"), /no loader/);
+  assert.equal(refusal({ linux: false, efi: 0xaa64 }, "uboot-arm64", true), "");
+  assert.match(refusal({ efi: 0 }, "uefi-x64"), /no EFI stub/);
+  assert.match(refusal({ linux: false }, "bios"), /not an x86 kernel/);
+  assert.match(refusal({}, "raspberry-pi"), /no loader/);
   assert.equal(programFormat(programBytes({ isSigned: true })).efi?.isSigned, true);
   assert.deepEqual(programFormat(Buffer.from(`MZ${"\u007F".repeat(100)}`)), { isX86Kernel: false });
 });

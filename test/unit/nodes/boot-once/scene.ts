@@ -40,7 +40,7 @@ export async function bootOnceScene(t: TestContext) {
     problems: () => [],
     components: none,
     leases: none,
-    faults: none,
+    bootProblems: none,
   });
   const node = core.directory.byName("n1") ?? assert.fail();
   const { listener } = nodeFacing({ ...core, clock: systemClock, log: silentLog } as never, {

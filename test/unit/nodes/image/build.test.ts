@@ -374,7 +374,7 @@ describe("build that fails", () => {
 
   it("refuses a tree without a kernel", async () => {
     mmdebstrapThat(`${tinyTree}\nrm "$root/boot/vmlinuz"`);
-    await assert.rejects(build(), ({ faults }) => /no vmlinuz found/.test(faults[0].message));
+    await assert.rejects(build(), ({ errors }) => /no vmlinuz found/.test(errors[0].message));
     mmdebstrapThat(
       `${tinyTree}\nmkdir "$root/usr/lib/modules/6.13"\ntee "$root"/boot/vmlinuz-{6.13,6.12.1-amd64} <"$root/boot/vmlinuz"`,
     );
@@ -404,7 +404,7 @@ describe("build that fails", () => {
     rmSync(script);
     await assert.rejects(
       build(),
-      (error) => error instanceof AppError && error.faults.map(errorLocation)[0] === script,
+      (error) => error instanceof AppError && error.errors.map(errorLocation)[0] === script,
     );
     assert.equal(calls(), 0);
   });

@@ -33,7 +33,7 @@ function errorsOf(text: string): readonly ValidationError[] {
   } catch (error) {
     assert.ok(error instanceof AppError);
     assert.equal(error.code, "invalid");
-    return error.faults;
+    return error.errors;
   }
   return assert.fail("nothing is wrong with it");
 }
@@ -110,8 +110,8 @@ describe("image definition", () => {
   });
 
   it("that is no YAML is refused with the line", () => {
-    const faults = errorsOf("name: tiny\npackages: [a, b\nsuite: trixie\n");
-    assert.match(faults.map(errorLocation)[0] ?? "", /^image\.yaml:\d$/);
+    const errors = errorsOf("name: tiny\npackages: [a, b\nsuite: trixie\n");
+    assert.match(errors.map(errorLocation)[0] ?? "", /^image\.yaml:\d$/);
   });
 
   it("that is not there is told from one that is wrong", () => {

@@ -54,7 +54,7 @@ describe("a definition's packages", () => {
       return [];
     } catch (error) {
       assert.ok(error instanceof AppError);
-      return error.faults.map(errorLocation);
+      return error.errors.map(errorLocation);
     }
   }
 

@@ -205,7 +205,7 @@ pakages: []
       (error) => {
         assert.ok(error instanceof AppError);
         assert.deepEqual(
-          error.faults.map((fault) => errorLocation(fault).replace(/.*image\.yaml:/, "")),
+          error.errors.map((each) => errorLocation(each).replace(/.*image\.yaml:/, "")),
           [
             "1 name",
             "2 from",

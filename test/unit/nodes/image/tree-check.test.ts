@@ -103,7 +103,7 @@ test("an image's own initrd must be for its kernel", (t) => {
   checkWith(kernelVersion);
   assert.throws(
     () => checkWith("5.1"),
-    ({ faults }) => /for the kernel 5\.1, not/.test(faults[0].message),
+    ({ errors }) => /for the kernel 5\.1, not/.test(errors[0].message),
   );
 });
 

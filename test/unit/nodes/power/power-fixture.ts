@@ -107,7 +107,7 @@ export async function rack(t: TestContext) {
     components: () => [],
     leaseHolder: () => undefined,
     leases: () => [],
-    faults: () => [],
+    bootProblems: () => [],
   };
   head.core.setRunning(running);
   t.after(() => head.core.useCases.consoles.stop());

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { powerObstacle } from "../../../../server/workload/slurm/holds.ts";
+import { powerRefusal } from "../../../../server/workload/slurm/holds.ts";
 import { inventoryCommands } from "../../../support/inventory/inventory.ts";
 import { recoveryScene } from "../../../support/nodes/recovery-scene.ts";
 
@@ -208,7 +208,7 @@ for (const isOff of [true, false])
 
 test("only states that an administrator or power saving has set in Slurm forbid a power cycle", () => {
   const forbids = (flags: string, reason?: string): boolean =>
-    powerObstacle({ state: "", flags: flags.split("+"), ...(reason && { reason }) }) !== undefined;
+    powerRefusal({ state: "", flags: flags.split("+"), ...(reason && { reason }) }) !== undefined;
   assert.ok(!forbids("idle+not_responding"));
   assert.ok(!forbids("down+not_responding", "Not responding"));
   assert.ok(!forbids("down+drain", "provision health: crashes : Not responding"));

@@ -456,7 +456,7 @@ async function summaryOf({ core }: Pick<Head, "core">, name: string): Promise<st
     problems: () => [],
     components: nothing,
     leases: nothing,
-    faults: nothing,
+    bootProblems: nothing,
   });
   return (await core.useCases.diagnose.why(name)).summary;
 }

@@ -37,7 +37,7 @@ async function rotationScene(t: TestContext, config?: string) {
     components: nothing,
     leases: nothing,
     leaseHolder: () => undefined,
-    faults: nothing,
+    bootProblems: nothing,
   });
   const time = { elapsedMs: 0, wallMs: Date.now() };
   t.mock.method(monotonicClock, "nowMs", () => time.elapsedMs);

@@ -36,11 +36,11 @@ async function bootedRack(t: TestContext) {
 
 test("a report announces tasks in order, and a lost result is sent again without repeating the work", async (t) => {
   const { tasks, node, plain, report } = await bootedRack(t);
-  assert.equal(tasks.obstacle(node), "the node is not up");
+  assert.equal(tasks.refusal(node), "the node is not up");
   await report();
-  assert.match(tasks.obstacle(node) ?? "", /earlier release/);
+  assert.match(tasks.refusal(node) ?? "", /earlier release/);
   assert.equal((await report({ takesTasks: true })).hasTask, undefined);
-  assert.equal(tasks.obstacle(node), undefined);
+  assert.equal(tasks.refusal(node), undefined);
 
   const results = [
     tasks.run(node, { kind: "compute", maxBytes: 2 ** 26 }, signal),

@@ -81,10 +81,10 @@ test("the setting tpm.fingerprint overrides an enrolment, and `why` then suggest
 test("a node that needs its TPM may not boot without TLS, even with allowPlainBoot", async (t) => {
   const { core, run, nodeOf } = await headWithApproval(t);
   await run("set-node", "all", "--setting", "allowPlainBoot=true");
-  assert.match(core.exchanges.plainObstacle(nodeOf("n1")) ?? "", /needs its TPM/);
-  assert.equal(core.exchanges.plainObstacle(nodeOf("n3")), undefined);
+  assert.match(core.exchanges.plainTextRefusal(nodeOf("n1")) ?? "", /needs its TPM/);
+  assert.equal(core.exchanges.plainTextRefusal(nodeOf("n3")), undefined);
   await run("tpm", "enroll", "n3", "--fingerprint", fingerprints.ecc);
-  assert.match(core.exchanges.plainObstacle(nodeOf("n3")) ?? "", /needs its TPM/);
+  assert.match(core.exchanges.plainTextRefusal(nodeOf("n3")) ?? "", /needs its TPM/);
 });
 
 test("list-nodes, show-node, doctor and the dashboard show how each node is identified", async (t) => {

@@ -20,7 +20,7 @@ function errorsOf(text: string): { place: string; message: string }[] {
   } catch (error) {
     assert.ok(error instanceof AppError);
     assert.equal(error.code, "invalid");
-    return error.faults.map(toErrorDetail);
+    return error.errors.map(toErrorDetail);
   }
   return [];
 }
@@ -84,19 +84,19 @@ test("boot.natAddresses takes addresses and subnets", () => {
 test("tftp.singlePort is written, read back, and is true or false", () => {
   const text = renderConfigFile({ ...sound, tftpSinglePort: true });
   assert.equal(parseConfig(text, "head.yaml").tftp.singlePort, true);
-  const faults = errorsOf(text.replace("singlePort: true", "singlePort: 69"));
+  const errors = errorsOf(text.replace("singlePort: true", "singlePort: 69"));
   assert.deepEqual(
-    faults.map(({ place, message }) => [place.replace(/:\d+/, ""), message]),
+    errors.map(({ place, message }) => [place.replace(/:\d+/, ""), message]),
     [["head.yaml: tftp.singlePort", "expected true or false"]],
   );
 });
 
 test("all errors are reported at once, each with its line and its key, in the order of the file", () => {
-  const faults = errorsOf(
+  const errors = errorsOf(
     "interface: eth1\naddress: 10.0.9.1\nsubnet: 10.0.1.0/24\npool: 10.0.1.200-10.0.3.250\nfoo: 1\nnfs:\n  backend: zfs\nports:\n  http: 99999\n",
   );
   assert.deepEqual(
-    faults.map(({ place }) => place),
+    errors.map(({ place }) => place),
     [
       "head.yaml:2: address",
       "head.yaml:4: pool",
@@ -105,8 +105,8 @@ test("all errors are reported at once, each with its line and its key, in the or
       "head.yaml:9: ports.http",
     ],
   );
-  assert.match(faults[0]?.message ?? "", /10\.0\.9\.1 is outside 10\.0\.1\.0\/24/);
-  assert.match(faults[1]?.message ?? "", /10\.0\.3\.250 is outside/);
+  assert.match(errors[0]?.message ?? "", /10\.0\.9\.1 is outside 10\.0\.1\.0\/24/);
+  assert.match(errors[1]?.message ?? "", /10\.0\.3\.250 is outside/);
 });
 
 test("further networks take from the head what they do not say, and have a wire of their own", () => {
@@ -172,7 +172,7 @@ test("wire is an alias of sharedNetwork", () => {
 });
 
 test("different values for sharedNetwork and wire are reported together with other errors", () => {
-  const faults = errorsOf(`${renderConfigFile(sound)}
+  const errors = errorsOf(`${renderConfigFile(sound)}
 networks:
   - subnet: 10.0.2.0/24
     sharedNetwork: rack2
@@ -180,10 +180,10 @@ networks:
     router: nowhere
 `);
   assert.deepEqual(
-    faults.map(({ place }) => place.replace(/^\S+ /, "")),
+    errors.map(({ place }) => place.replace(/^\S+ /, "")),
     ["networks.0.wire", "networks.0.router"],
   );
-  assert.match(faults[0]?.message ?? "", /alias of sharedNetwork.*"rack3" and "rack2"/);
+  assert.match(errors[0]?.message ?? "", /alias of sharedNetwork.*"rack3" and "rack2"/);
 });
 
 test("the generated configuration uses sharedNetwork and mentions its alias", () => {
@@ -216,7 +216,7 @@ networks:
 });
 
 test("errors of options are told with the rest, each at its line", () => {
-  const faults = errorsOf(`interface: eth1
+  const errors = errorsOf(`interface: eth1
 address: 10.0.1.1
 subnet: 10.0.1.0/24
 pool: 10.0.1.300-10.0.1.310
@@ -230,7 +230,7 @@ networks:
       300: hex:00
 `);
   assert.deepEqual(
-    faults.map((fault) => `${fault.place} ${fault.message}`),
+    errors.map((error) => `${error.place} ${error.message}`),
     [
       'head.yaml:4: pool "10.0.1.300-10.0.1.310" is not a range of addresses such as 10.0.1.200-10.0.1.250',
       "head.yaml:6: options.ntp-server unknown DHCP option ntp-server (did you mean ntp-servers?); an option can also be given by its number",
@@ -242,7 +242,7 @@ networks:
 });
 
 test("errors of networks are all told, each at its line, one that is wrong by itself beside clashes of the rest", () => {
-  const faults = errorsOf(`interface: eth1
+  const errors = errorsOf(`interface: eth1
 address: 10.0.1.1
 subnet: 10.0.1.0/24
 pool:
@@ -258,7 +258,7 @@ networks:
     colour: red
 `);
   assert.deepEqual(
-    faults.map((fault) => `${fault.place} ${fault.message}`),
+    errors.map((error) => `${error.place} ${error.message}`),
     [
       "head.yaml:4: pool 10.0.1.240-10.0.1.254 overlaps 10.0.1.200-10.0.1.250",
       "head.yaml:8: networks.0.subnet 10.0.0.0/16 overlaps 10.0.1.0/24",
@@ -274,7 +274,7 @@ networks:
 
 test("missing settings are said to be missing", () => {
   assert.deepEqual(
-    errorsOf("interface: eth1\n").map((fault) => fault.message),
+    errorsOf("interface: eth1\n").map((error) => error.message),
     ["is missing", "is missing", "is missing"],
   );
 });
@@ -294,9 +294,9 @@ for (const [what, change, message] of [
   ["a key is no key", { authorizedKeys: ["hello"] }, /public key/],
 ] as const) {
   test(`refused: ${what}`, () => {
-    const faults = errorsOf(JSON.stringify({ ...sound, ...change }));
-    assert.equal(faults.length, 1, JSON.stringify(faults));
-    assert.match(faults[0]?.message ?? "", message);
+    const errors = errorsOf(JSON.stringify({ ...sound, ...change }));
+    assert.equal(errors.length, 1, JSON.stringify(errors));
+    assert.match(errors[0]?.message ?? "", message);
   });
 }
 
@@ -360,9 +360,9 @@ for (const [what, change, message] of [
 ] as const) {
   test(`does not fit the machine: ${what}`, () => {
     const config = parseConfig(JSON.stringify({ ...sound, ...change }), "head.yaml");
-    const faults = machineErrors(config, machine);
-    assert.equal(faults.length, 1);
-    assert.match(faults[0]?.message ?? "", message);
+    const errors = machineErrors(config, machine);
+    assert.equal(errors.length, 1);
+    assert.match(errors[0]?.message ?? "", message);
   });
 }
 

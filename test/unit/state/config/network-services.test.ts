@@ -37,7 +37,7 @@ test("invalid values are reported with their keys", () => {
       return JSON.stringify(configIn("/tmp/state", extra).networkServices);
     } catch (error) {
       assert.ok(error instanceof AppError);
-      return error.faults.map(formatError).join("\n");
+      return error.errors.map(formatError).join("\n");
     }
   };
   assert.match(errorsOf("networkServices: { dnsForwarders: [10.9.0.1] }"), /dnsForwarders\.0: .* would loop/);

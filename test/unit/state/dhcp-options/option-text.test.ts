@@ -10,7 +10,7 @@ import { option, printOption } from "../../../../server/state/dhcp-options/optio
 
 function bytesOf(text: string): string {
   const read = readOptionText(text);
-  return "option" in read ? Buffer.from(read.option.value).toString("hex") : `error: ${read.fault}`;
+  return "option" in read ? Buffer.from(read.option.value).toString("hex") : `error: ${read.error}`;
 }
 
 for (const [text, hex] of [
@@ -77,10 +77,10 @@ test("an option as it is shown is read back as the same bytes, whatever they are
     fc.property(codes, fc.uint8Array({ minLength: 1, maxLength: 40 }), (code, value) => {
       const shown = optionText({ code, value });
       const read = readOptionText(shown);
-      if ("fault" in read) {
+      if ("error" in read) {
         // Only what could not have been set in the first place.
         assert.match(
-          read.fault,
+          read.error,
           /cannot be set|bytes?, got|-byte items|label|points|truncated|prefix|message type|maximum is 1024/,
           shown,
         );
@@ -97,7 +97,7 @@ test("reading never throws", () => {
   fc.assert(
     fc.property(fc.constantFrom(...settableOptionNames()), fc.string(), (name, value) => {
       const read = readOptionText(`${name}=${value}`);
-      assert.ok("fault" in read || read.option.value.length > 0);
+      assert.ok("error" in read || read.option.value.length > 0);
     }),
     { numRuns: 2000 },
   );

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { type TestContext, describe, it } from "node:test";
 import { fc } from "../../../support/general/fast-check.ts";
 import { importTexts } from "../../../support/inventory/importing.ts";
-import { checkFaults, readCluster } from "../../../../server/state/inventory/file/read-cluster.ts";
+import { throwIfInvalid, readCluster } from "../../../../server/state/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../../server/state/inventory/file/write-cluster.ts";
 import { HistoryStore } from "../../../../server/state/store/history-store.ts";
 import type { Described } from "../../../../server/state/inventory/former.ts";
@@ -24,10 +24,10 @@ const makeSshHostKey = () => generateSshHostKey("test");
 
 function described(text: string): Described {
   const read: Described["read"] = async () => {
-    const { description, faults, placed } = readCluster(text, "c.yaml");
+    const { description, errors, placed } = readCluster(text, "c.yaml");
     return {
       description,
-      check: async (found) => checkFaults("c.yaml", [...faults, ...found.map(placed)]),
+      check: async (found) => throwIfInvalid("c.yaml", [...errors, ...found.map(placed)]),
     };
   };
   return { text, read };
@@ -49,7 +49,7 @@ async function errorsOf(plan: Promise<unknown>): Promise<string[]> {
     (refused: unknown) => refused,
   );
   assert.ok(error instanceof AppError, String(error));
-  return error.faults.map(formatError);
+  return error.errors.map(formatError);
 }
 
 function isEmpty({ groups, nodes, reboots }: PlanResponse): boolean {
@@ -211,7 +211,7 @@ nodes:
   n[1-3]: {macs: [52:54:00:00:00:01+], ip: 10.0.1.199+, groups: [b, nowhere]}
   n4: {macs: [52:54:00:00:00:02], ip: 10.0.9.1, kernelArguments: ["a b"]}
 `;
-    const faults = await errorsOf(inventory.apply(described(text), { force: true }));
+    const errors = await errorsOf(inventory.apply(described(text), { force: true }));
     for (const expected of [
       /^c\.yaml:3:7: groups\.a\.groups: inherits from itself: a > b > a$/,
       /^c\.yaml:3:20: groups\.a\.image: there is no image none-such/,
@@ -223,8 +223,8 @@ nodes:
       /^c\.yaml:7:\d+: nodes\.n4\.kernelArguments: /,
     ])
       assert.ok(
-        faults.some((fault) => expected.test(fault)),
-        `${expected}\n${faults.join("\n")}`,
+        errors.some((error) => expected.test(error)),
+        `${expected}\n${errors.join("\n")}`,
       );
     assert.equal(await exported(inventory, true), before);
   });
@@ -243,7 +243,7 @@ nodes:
 
   it("tells of files that cannot be made, at the place that says them", async (t) => {
     const { inventory } = await open(t, {
-      renderFaults: async (nodes) => [
+      renderErrors: async (nodes) => [
         {
           path: ["group", "compute", "settings", "files", "/etc/key"],
           message: `motd.hbs:2 (${nodes.length} nodes)`,

@@ -12,7 +12,7 @@ async function errorsOf(change: Promise<unknown>): Promise<string[]> {
     await change;
   } catch (error) {
     assert.ok(error instanceof AppError, String(error));
-    return error.faults.length === 0 ? [error.message] : error.faults.map(formatError);
+    return error.errors.length === 0 ? [error.message] : error.errors.map(formatError);
   }
   return [];
 }
@@ -64,7 +64,7 @@ test("an address that another node has by its settings is not free, for a cluste
   const { groups, nodes } = await inventory.describe();
   const added = { name: "n3", macs: [], groups: [], kernelArguments: [] };
   const description = { groups, nodes: [...nodes.filter(({ name }) => name === "n1"), added] };
-  const check = async (faults: readonly unknown[]) => assert.deepEqual(faults, []);
+  const check = async (errors: readonly unknown[]) => assert.deepEqual(errors, []);
   await inventory.apply({ text: "", read: async () => ({ description, check }) }, {});
   assert.equal(directory.byName("n3")?.ip, "10.0.1.4");
 });
@@ -95,7 +95,7 @@ test("every error of a request is reported, and nothing is changed", async (t) =
   const { inventory, directory, database } = await openInventory(temporaryDirectory(t));
   t.after(() => database.close());
   await inventory.addNodes({ range: "n1", macs: ["52:54:00:00:00:01"], ip: "10.0.1.11" });
-  const faults = await errorsOf(
+  const errors = await errorsOf(
     inventory.addNodes({
       range: "n[1-2]",
       macs: ["52:54:00:00:00:01+", "nonsense"],
@@ -115,8 +115,8 @@ test("every error of a request is reported, and nothing is changed", async (t) =
     /^name: already in the inventory: n1/,
   ]) {
     assert.ok(
-      faults.some((fault) => expected.test(fault)),
-      `${expected} in ${faults.join("\n")}`,
+      errors.some((error) => expected.test(error)),
+      `${expected} in ${errors.join("\n")}`,
     );
   }
   assert.equal(directory.nodes().length, 1);
@@ -160,8 +160,8 @@ for (const [what, request, expected] of [
     const { inventory, directory, database } = await openInventory(temporaryDirectory(t));
     t.after(() => database.close());
     await inventory.addNodes({ range: "n1", macs: ["52:54:00:00:00:01"], ip: "10.0.1.11" });
-    const faults = await errorsOf(inventory.addNodes(request));
-    assert.match(faults.join("\n"), expected);
+    const errors = await errorsOf(inventory.addNodes(request));
+    assert.match(errors.join("\n"), expected);
     assert.equal(directory.nodes().length, 1);
   });
 }
@@ -222,11 +222,11 @@ test("a loader is set for a node and for a group, taken away again, and no word 
     inventory.setNodes({ range: "n1", ...all }),
     inventory.setGroup({ name: "compute", ...all }),
   ]) {
-    const faults = await errorsOf(refused);
-    assert.equal(faults.length, 2, faults.join("\n"));
+    const errors = await errorsOf(refused);
+    assert.equal(errors.length, 2, errors.join("\n"));
     assert.ok(
-      faults.some((fault) => wrong.test(fault)),
-      faults.join("\n"),
+      errors.some((error) => wrong.test(error)),
+      errors.join("\n"),
     );
   }
   assert.equal(directory.group("compute")?.loader, "grub");
@@ -352,14 +352,14 @@ test("addresses are of any network; those chosen are of the wire where the machi
   ] as const) {
     await assert.rejects(inventory.addNodes({ range: "d1", ip }), (error) => {
       assert.ok(error instanceof AppError);
-      assert.match(error.faults[0]?.message ?? "", message);
+      assert.match(error.errors[0]?.message ?? "", message);
       return true;
     });
   }
   await assert.rejects(inventory.addNodes({ range: "e[1-9]" }), (error) => {
     assert.ok(error instanceof AppError);
     assert.match(
-      error.faults[0]?.message ?? "",
+      error.errors[0]?.message ?? "",
       /10\.0\.1\.0\/29 has too few free addresses outside the DHCP pool: 3 free, 9 needed/,
     );
     return true;
@@ -421,7 +421,7 @@ test("identifiers and options that are wrong or another's are all told at once, 
   const { inventory, directory, database } = await openInventory(temporaryDirectory(t));
   t.after(database.close);
   await inventory.addNodes({ range: "n1", uuid: uuids[0], clientIds: ["text:one"], relayPort: "sw1/eth1" });
-  const faults = await errorsOf(
+  const errors = await errorsOf(
     inventory.addNodes({
       range: "n[2-3]",
       uuid: `${uuids[0]},${uuids[1]}`,
@@ -430,7 +430,7 @@ test("identifiers and options that are wrong or another's are all told at once, 
       options: ["ntp-servers=10.0.1", "lease-time=5", "224=hex:01", "224=hex:02"],
     }),
   );
-  assert.deepEqual(faults.toSorted(), [
+  assert.deepEqual(errors.toSorted(), [
     '--client-id: "zz" is not a client identifier of 2 to 255 bytes, such as 01:52:54:00:aa:00:01 or text:rack1-node1',
     "--client-id: client identifier 6f:6e:65 of n2 is already used by n1",
     "--option: 224=hex:02: this option is set twice",
@@ -458,8 +458,8 @@ for (const [what, identity] of [
     await inventory.addNodes({ range: "n2" });
     const before = directory.nodes();
     for (const dryRun of [true, false]) {
-      const faults = await errorsOf(inventory.setNodes({ range: "n2", ...identity, dryRun }));
-      assert.match(faults.join("\n"), new RegExp(`${what} .* of n2 is already used by n1$`));
+      const errors = await errorsOf(inventory.setNodes({ range: "n2", ...identity, dryRun }));
+      assert.match(errors.join("\n"), new RegExp(`${what} .* of n2 is already used by n1$`));
     }
     assert.deepEqual(directory.nodes(), before);
   });
@@ -474,7 +474,7 @@ test("a site whose pool now overlaps a node's address loads, and the node is rep
   const site = { ...testSite, networks: testSite.networks.map((network) => ({ ...network, pools })) };
   const reopened = await openInventory(state, { site });
   t.after(() => reopened.database.close());
-  assert.deepEqual((await reopened.inventory.faults()).map(errorLocation), ["n2: ip"]);
+  assert.deepEqual((await reopened.inventory.errors()).map(errorLocation), ["n2: ip"]);
 });
 
 test("changes at the same time take turns: no address is given twice", async (t) => {

@@ -70,7 +70,7 @@ nodes:
     await assert.rejects(inventory.plan(merge("nodes:\n  a1: {ip: 10.0.1.11}")), (error) => {
       assert.ok(error instanceof AppError);
       assert.deepEqual(
-        error.faults.map(({ source, message }) => [source, message]),
+        error.errors.map(({ source, message }) => [source, message]),
         [["c.yaml:3:8", "address 10.0.1.11 is already used by n1"]],
       );
       return true;

@@ -24,7 +24,7 @@ async function errorsOf(change: Promise<unknown>): Promise<string[]> {
     await change;
   } catch (error) {
     assert.ok(error instanceof AppError, String(error));
-    return error.faults.map(formatError);
+    return error.errors.map(formatError);
   }
   return [];
 }
@@ -33,7 +33,7 @@ async function errorsOf(change: Promise<unknown>): Promise<string[]> {
 async function tryEdit(
   before: Settings | undefined,
   flags: { settings: readonly string[]; unset: readonly string[] },
-): Promise<{ after: Settings | undefined; faults: string[] }> {
+): Promise<{ after: Settings | undefined; errors: string[] }> {
   let after = before;
   const change = saveGroupFromFlags({ name: "g", ...flags }, async (request) => {
     const errors = new ErrorList();
@@ -41,8 +41,8 @@ async function tryEdit(
     errors.throwIfAny(rejection.group("g"));
     return { dryRun: true, changed: [], unchanged: [], failed: [], lines: [], changes: [] };
   });
-  const faults = await errorsOf(change);
-  return { after, faults };
+  const errors = await errorsOf(change);
+  return { after, errors };
 }
 
 async function edit(
@@ -50,8 +50,8 @@ async function edit(
   settings: readonly string[],
   unset: readonly string[] = [],
 ): Promise<Settings | undefined> {
-  const { after, faults } = await tryEdit(before, { settings, unset });
-  assert.deepEqual(faults, []);
+  const { after, errors } = await tryEdit(before, { settings, unset });
+  assert.deepEqual(errors, []);
   return after;
 }
 
@@ -177,7 +177,7 @@ test("a node whose settings have an error can be changed, and the error is still
   await later.inventory.setNodes({ range: "n1", image: "debian-13" });
   assert.equal(later.directory.byName("n1")?.image, "debian-13");
   await later.inventory.setNodes({ range: "n1", settings: ["root=ram"] });
-  assert.deepEqual((await later.inventory.faults()).map(formatError), [
+  assert.deepEqual((await later.inventory.errors()).map(formatError), [
     "n1: interfaces.eth1.addresses: 10.2.0.1/24 is in the network 10.0.0.0/8 but has a different prefix length; use 10.2.0.1/8",
   ]);
   assert.equal(directory.byName("n1")?.image, undefined);
@@ -210,13 +210,13 @@ test("what is in files is in no line, and in no answer where it is a secret, who
   const group = directory.group("compute") ?? assert.fail();
   const answer = groupResponse(group, directory.lineage);
   assert.deepEqual(answer.settings?.files, { "/etc/key": { content: "(secret)" } });
-  const faults = await errorsOf(
+  const errors = await errorsOf(
     inventory.setNodes({
       range: "n1",
       settings: ["files./etc/key.content=hunter2", "files./etc/key.mode=x"],
     }),
   );
-  assert.doesNotMatch(faults.join("\n"), /hunter2/);
+  assert.doesNotMatch(errors.join("\n"), /hunter2/);
 });
 
 test("flags as people write them", async () => {
@@ -269,7 +269,7 @@ test("flags as people write them", async () => {
 });
 
 test("errors of flags, all of them, with what was written", async () => {
-  const { faults } = await tryEdit(undefined, {
+  const { errors } = await tryEdit(undefined, {
     settings: [
       "bonds.bond0.mode=fast",
       "bonds.bond0",
@@ -280,7 +280,7 @@ test("errors of flags, all of them, with what was written", async () => {
     ],
     unset: ["nothing"],
   });
-  assert.deepEqual(faults, [
+  assert.deepEqual(errors, [
     '--unset: "nothing" is not a known setting (see provision help settings)',
     '--setting: "bonds.bond0" is not of the form PATH=VALUE',
     '--setting: "bond.x" is not a known setting (see provision help settings)',
@@ -330,8 +330,8 @@ test("no text of flags brings down what reads them", async () => {
       fc.array(text, { maxLength: 4 }),
       fc.array(text, { maxLength: 3 }),
       async (before, settings, unset) => {
-        const { after, faults } = await tryEdit(before, { settings, unset });
-        assert.ok(faults.every((fault) => fault.startsWith("--")));
+        const { after, errors } = await tryEdit(before, { settings, unset });
+        assert.ok(errors.every((error) => error.startsWith("--")));
         assert.equal(Object.getPrototypeOf(after ?? {}), Object.prototype);
       },
     ),
@@ -376,7 +376,7 @@ test("settings that were right when they were set are told where the site, or a 
   await first.inventory.addNodes({ range: "n[1-2]", ...range });
   const own = ["interfaces.eth2.addresses=10.0.1.99/24", "files./etc/motd.template=motd"];
   await first.inventory.setNodes({ range: "n2", settings: own });
-  assert.deepEqual(await first.inventory.faults(), []);
+  assert.deepEqual(await first.inventory.errors(), []);
   await first.database.close();
 
   const [network] = testSite.networks;
@@ -385,7 +385,7 @@ test("settings that were right when they were set are told where the site, or a 
   const asked: string[] = [];
   const second = await openInventory(state, {
     site: { ...testSite, networks: [{ ...network, pools: [pool] }] },
-    renderFaults: async (nodes) => {
+    renderErrors: async (nodes) => {
       asked.push(...nodes.map(({ name }) => name));
       return [
         {
@@ -396,7 +396,7 @@ test("settings that were right when they were set are told where the site, or a 
     },
   });
   t.after(() => second.database.close());
-  assert.deepEqual((await second.inventory.faults()).map(toErrorDetail), [
+  assert.deepEqual((await second.inventory.errors()).map(toErrorDetail), [
     {
       place: "n2: interfaces.eth2.addresses",
       message:

@@ -155,7 +155,7 @@ describe("malformed ranges", () => {
       assert.equal(error.code, "invalid");
       assert.ok(error.message.includes(text), error.message);
       assert.ok(error.message.endsWith(`at character ${character}`), error.message);
-      const caret = error.faults[0]?.message.split("\n")[1];
+      const caret = error.errors[0]?.message.split("\n")[1];
       assert.equal(caret, `${" ".repeat(character - 1)}^`);
     });
   }
@@ -165,7 +165,7 @@ describe("malformed ranges", () => {
   });
   it("the error for a long range shows only the text around the mistake", () => {
     const error = refusal(() => expandNewNames(`${"n1,".repeat(100)}?${",n2".repeat(100)}`));
-    const [line = "", caret = ""] = error.faults[0]?.message.split("\n") ?? [];
+    const [line = "", caret = ""] = error.errors[0]?.message.split("\n") ?? [];
     assert.ok(line.length < 80);
     assert.equal(line[caret.length - 1], "?");
   });

@@ -59,7 +59,7 @@ test("what the firmware cannot boot from is refused with every error", () => {
   assert.match(bootErrors(uefi)[0]?.message ?? "", /UEFI firmware \(EDK2\) has no driver/);
   assert.throws(
     () => checkBootPorts("n001", uefi),
-    (error) => error instanceof AppError && error.code === "invalid" && error.faults?.length === 1,
+    (error) => error instanceof AppError && error.code === "invalid" && error.errors?.length === 1,
   );
 });
 

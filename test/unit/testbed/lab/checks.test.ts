@@ -50,8 +50,8 @@ test("everything that is missing is told at once", () => {
     findProgram: () => undefined,
     availableMiB: 100,
   };
-  const faults = labErrors({ ...needs, findImage: () => undefined }, bad);
-  const places = faults.map(errorLocation);
+  const errors = labErrors({ ...needs, findImage: () => undefined }, bad);
+  const places = errors.map(errorLocation);
   for (const place of [
     "user",
     "ip",
@@ -66,34 +66,34 @@ test("everything that is missing is told at once", () => {
   }
   assert.equal(places.filter((place) => place.includes("OVMF")).length, 2);
   assert.match(
-    faults.find(({ path }) => path[0] === "image")?.message ?? "",
+    errors.find(({ path }) => path[0] === "image")?.message ?? "",
     /provision build-image debian-13$/,
   );
   assert.throws(
     () => checkLab(needs, bad),
-    (error) => error instanceof AppError && error.code === "environment" && error.faults.length >= 7,
+    (error) => error instanceof AppError && error.code === "environment" && error.errors.length >= 7,
   );
 });
 
 test("the hint names the store and the image without its version", () => {
-  const [fault] = labErrors(
+  const [error] = labErrors(
     { ...needs, image: "debian-13@20260101-abc", imageStore: "/srv/images", findImage: () => undefined },
     good,
   );
-  assert.match(fault?.message ?? "", /provision build-image debian-13 --image-store \/srv\/images$/);
+  assert.match(error?.message ?? "", /provision build-image debian-13 --image-store \/srv\/images$/);
 });
 
 test("an image that lacks a machine's architecture is refused with the command that builds it", () => {
   const findImage: LabNeeds["findImage"] = (_store, _reference, architecture) =>
     architecture === "arm64" ? undefined : image;
   assert.deepEqual(labErrors({ ...needs, findImage }, good), []);
-  const faults = labErrors(
+  const errors = labErrors(
     { ...needs, machines: machinesOf(plainHardware("bios"), armUefi), findImage },
     good,
   );
-  assert.deepEqual(faults.map(errorLocation), ["image"]);
+  assert.deepEqual(errors.map(errorLocation), ["image"]);
   assert.match(
-    faults[0]?.message ?? "",
+    errors[0]?.message ?? "",
     /has no arm64 version .* provision build-image debian-13 --architecture arm64$/,
   );
 });

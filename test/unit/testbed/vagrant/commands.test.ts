@@ -94,7 +94,7 @@ describe("provision vagrant machines", () => {
       context,
       'version: 1\nnodes: { pc1: { macs: ["52:54:00:77:00:00"], ip: 192.168.121.9 } }\n',
     );
-    await assert.rejects(machinesOf(file), (error) => error instanceof AppError && error.faults.length === 3);
+    await assert.rejects(machinesOf(file), (error) => error instanceof AppError && error.errors.length === 3);
   });
 });
 

@@ -107,7 +107,7 @@ describe("a site under Vagrant", () => {
       const site = siteWith(context, files);
       await assert.rejects(
         vagrant("init", site, "--directory", site),
-        (error) => error instanceof AppError && expected.test(error.faults.map(formatError).join()),
+        (error) => error instanceof AppError && expected.test(error.errors.map(formatError).join()),
       );
       assert.ok(!existsSync(join(site, "Vagrantfile")));
     }

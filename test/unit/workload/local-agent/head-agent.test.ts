@@ -13,7 +13,7 @@ test("without a C compiler, the agent's status and the log show what to do", asy
   const directory = temporaryDirectory(t);
   const logged: string[] = [];
   const nothing = new Uint8Array();
-  const fault = "cannot compile mexec: cc: not found; run scripts/setup, which installs the compiler";
+  const error = "cannot compile mexec: cc: not found; run scripts/setup, which installs the compiler";
   const never = (): never => assert.fail("nobody is certified");
   const log = pino({}, { write: (line: string) => void logged.push(line) });
   const agent = new HeadAgent({
@@ -29,14 +29,14 @@ test("without a C compiler, the agent's status and the log show what to do", asy
       mon: nothing,
       migration: nothing,
       head: nothing,
-      fault,
+      error,
     }),
     searchPath: "",
     clock: { nowMs: () => 1 },
     log,
   });
   await agent.start();
-  assert.deepEqual(agent.status(), { state: "failed", detail: fault, counters: { restarts: 0 } });
+  assert.deepEqual(agent.status(), { state: "failed", detail: error, counters: { restarts: 0 } });
   assert.match(logged.join(""), /cannot start the head's agent/);
   assert.match(logged.join(""), /run scripts\/setup/);
   assert.equal(existsSync(join(directory, "native")), false);

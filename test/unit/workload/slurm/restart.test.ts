@@ -50,7 +50,7 @@ async function startingController(t: TestContext) {
     problems: () => [],
     components: none,
     leases: none,
-    faults: none,
+    bootProblems: none,
   };
   core.setRunning({ ...rest, slurm: supervisor });
   supervisor.start();

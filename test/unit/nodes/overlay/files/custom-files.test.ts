@@ -75,7 +75,7 @@ test("a template sees nothing that is secret, and none comes from outside its di
   for (const name of ["token", "keys", "files"])
     assert.throws(
       rendering(name),
-      (error: AppError) => error.faults.map(errorLocation)[0] === `mine/${name}.hbs:1`,
+      (error: AppError) => error.errors.map(errorLocation)[0] === `mine/${name}.hbs:1`,
       name,
     );
   for (const name of ["../token", "/etc/passwd", "..", "a/../token", ".token", "a\0b"])
@@ -98,9 +98,9 @@ test("an error in the template of a secret file gives the line and none of its t
     const files = { "/etc/db": { template: `db${index}`, secret: true } };
     assert.throws(
       () => ownFiles({ files }, view, createTemplates(directory, "mine")),
-      ({ message, faults }: AppError) =>
-        faults.map(errorLocation)[0] === `mine/db${index}.hbs:2` &&
-        !JSON.stringify([message, faults]).includes("hunter"),
+      ({ message, errors }: AppError) =>
+        errors.map(errorLocation)[0] === `mine/db${index}.hbs:2` &&
+        !JSON.stringify([message, errors]).includes("hunter"),
       text,
     );
   }

@@ -344,7 +344,7 @@ describe("files of a node", () => {
       () => overlayFiles(templates, bad),
       (error: unknown) => {
         assert.ok(error instanceof AppError && error.code === "invalid");
-        assert.deepEqual(error.faults.map(errorLocation), [
+        assert.deepEqual(error.errors.map(errorLocation), [
           "../../etc.machineId",
           "token",
           "head.url",
@@ -365,7 +365,7 @@ describe("files of a node", () => {
     writeFileSync(join(scratch, "boot.env.hbs"), "A=1\nB={{shell tokken}}\n");
     assert.throws(() => overlayFiles(createTemplates(scratch, "templates/node"), inputOf()), {
       code: "invalid",
-      faults: [{ source: "templates/node/boot.env.hbs:2", path: [], message: 'undefined variable "tokken"' }],
+      errors: [{ source: "templates/node/boot.env.hbs:2", path: [], message: 'undefined variable "tokken"' }],
     });
   });
 });

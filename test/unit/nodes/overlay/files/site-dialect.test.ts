@@ -11,7 +11,7 @@ import { LiveDirectory } from "../../../../../server/state/inventory/live-direct
 import type { ClusterNode } from "../../../../../server/state/model/node.ts";
 import { effectiveSettings } from "../../../../../server/state/model/settings/effective.ts";
 
-const { description, faults } = readCluster(
+const { description, errors } = readCluster(
   `version: 1
 groups:
   site: {settings: {variables: {rack: r1, cuda: 12.40, tools: [a, 007], later: null, raw: "{{node.name}}", answer: no}}}
@@ -27,7 +27,7 @@ nodes:
 `,
   "cluster.yaml",
 );
-assert.deepEqual(faults, []);
+assert.deepEqual(errors, []);
 const directory = new LiveDirectory();
 directory.applyGroups(description.groups);
 directory.apply(description.nodes.map((node, id) => ({ ...node, id, sshPublicKey: "k" }) as ClusterNode));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { fc } from "../../../../support/general/fast-check.ts";
-import { checkFaults, readCluster } from "../../../../../server/state/inventory/file/read-cluster.ts";
+import { throwIfInvalid, readCluster } from "../../../../../server/state/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../../../server/state/inventory/file/write-cluster.ts";
 import { AppError, formatError } from "../../../../../server/base/lib/errors.ts";
 import type { Description } from "../../../../../server/state/model/description.ts";
@@ -29,11 +29,11 @@ function isBufferText(value: unknown): value is { data: number[] } {
 function errorsOf(text: string): string[] {
   try {
     const read = readCluster(text, "c.yaml");
-    checkFaults("c.yaml", read.faults);
+    throwIfInvalid("c.yaml", read.errors);
     return [];
   } catch (error) {
     assert.ok(error instanceof AppError);
-    return error.faults.map(formatError);
+    return error.errors.map(formatError);
   }
 }
 
@@ -43,7 +43,7 @@ describe("a cluster file", () => {
       fc.property(anyDescription, (description) => {
         const text = writeCluster(description, { secrets: true });
         const read = readCluster(text, "c.yaml");
-        assert.deepEqual(read.faults, [], text);
+        assert.deepEqual(read.errors, [], text);
         assert.deepEqual(sorted(read.description), sorted(description), text);
       }),
       { numRuns: 300 },
@@ -110,21 +110,21 @@ describe("a faulty cluster file", () => {
     assert.deepEqual(errorsOf(faulty), told);
   });
 
-  for (const { text, faults } of [
-    { text: "", faults: ["c.yaml:1:1: expected a map with the keys version, groups, nodes and services"] },
+  for (const { text, errors } of [
+    { text: "", errors: ["c.yaml:1:1: expected a map with the keys version, groups, nodes and services"] },
     {
       text: "- a\n",
-      faults: ["c.yaml:1:1: expected a map with the keys version, groups, nodes and services"],
+      errors: ["c.yaml:1:1: expected a map with the keys version, groups, nodes and services"],
     },
-    { text: "version: 1\nnodes: [a]\n", faults: ["c.yaml:2:1: nodes: expected a map keyed by name"] },
-    { text: "version: 1\nnodes:\n  n1: {}\n  n1: {}\n", faults: ["c.yaml:4: Map keys must be unique"] },
+    { text: "version: 1\nnodes: [a]\n", errors: ["c.yaml:2:1: nodes: expected a map keyed by name"] },
+    { text: "version: 1\nnodes:\n  n1: {}\n  n1: {}\n", errors: ["c.yaml:4: Map keys must be unique"] },
     {
       text: "version: 1\nnodes:\n  __proto__: {ip: 10.0.1.1}\n",
-      faults: ["c.yaml:3:3: nodes.__proto__: not a valid host name: __proto__; did you mean proto?"],
+      errors: ["c.yaml:3:3: nodes.__proto__: not a valid host name: __proto__; did you mean proto?"],
     },
   ]) {
     it(`${JSON.stringify(text)} is refused`, () => {
-      assert.deepEqual(errorsOf(text), faults);
+      assert.deepEqual(errorsOf(text), errors);
     });
   }
 

@@ -3,7 +3,7 @@ import { getPriority } from "node:os";
 import { describe, it } from "node:test";
 import { execa } from "execa";
 import { readClusterAside } from "../../../../../server/state/inventory/file/read-aside.ts";
-import { checkFaults, readCluster } from "../../../../../server/state/inventory/file/read-cluster.ts";
+import { throwIfInvalid, readCluster } from "../../../../../server/state/inventory/file/read-cluster.ts";
 import { AppError, type ValidationError } from "../../../../../server/base/lib/errors.ts";
 
 const sound = `version: 1
@@ -20,7 +20,7 @@ async function errorsOf(check: () => unknown): Promise<readonly ValidationError[
     await check();
   } catch (error) {
     assert.ok(error instanceof AppError, String(error));
-    return error.faults;
+    return error.errors;
   }
   return [];
 }
@@ -35,9 +35,9 @@ describe("cluster file that is read in a thread of its own", () => {
   it("has its errors at the same places, those that are found later, too", async () => {
     for (const text of [sound, sound.replace("10.0.1.99", "10.0.1"), "version: 2\nnodes: [1]\n", "{", ""]) {
       const { check } = await readClusterAside(text, "c.yaml");
-      const { faults, placed } = readCluster(text, "c.yaml");
+      const { errors, placed } = readCluster(text, "c.yaml");
       for (const more of [[], found]) {
-        const here = await errorsOf(() => checkFaults("c.yaml", [...faults, ...more.map(placed)]));
+        const here = await errorsOf(() => throwIfInvalid("c.yaml", [...errors, ...more.map(placed)]));
         assert.deepEqual(await errorsOf(() => check(more)), here);
       }
     }

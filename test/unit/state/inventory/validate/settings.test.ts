@@ -29,7 +29,7 @@ function errorsIn(nodes: readonly CheckedNode[], ...groups: Group[]): string[] {
 
 /** The errors of one node with these settings, without its name. */
 function errorsOf(settings: Settings): string[] {
-  return errorsIn([nodeOf(1, settings)]).map((fault) => fault.replace("n001: ", ""));
+  return errorsIn([nodeOf(1, settings)]).map((error) => error.replace("n001: ", ""));
 }
 
 const ports = {
@@ -162,7 +162,7 @@ test("VLANs without a parent or on another VLAN, and links that are made of them
 });
 
 test("a bond's options are the driver's, and fit its mode and one another", () => {
-  const faults = errorsOf({
+  const errors = errorsOf({
     interfaces: ports,
     bonds: {
       bond0: {
@@ -173,13 +173,13 @@ test("a bond's options are the driver's, and fit its mode and one another", () =
       },
     },
   });
-  const places = new Set(faults.map((fault) => fault.split(": ")[0]));
+  const places = new Set(errors.map((error) => error.split(": ")[0]));
   for (const option of ["arp_interval", "lacp_rate", "mimon", "downdelay"])
     assert.ok(places.has(`bonds.bond0.options.${option}`), option);
   assert.ok(places.has("bonds.bond0.lacpFallback"));
   assert.deepEqual(
     errorsOf({ interfaces: ports, bonds: { bond0: { ports: ["eth0"], options: { primary: "eth1" } } } }).map(
-      (fault) => fault.split(": ")[0],
+      (error) => error.split(": ")[0],
     ),
     ["bonds.bond0.options.primary"],
   );
@@ -249,8 +249,8 @@ test("no link has a larger MTU than what it lies on", () => {
 });
 
 test("the node's own address is on some link, and its ports are its own", () => {
-  const faults = errorsOf({ interfaces: { eth0: { mac: "52:54:00:00:00:99", addresses: ["10.2.0.1/24"] } } });
-  assert.deepEqual(faults, [
+  const errors = errorsOf({ interfaces: { eth0: { mac: "52:54:00:00:00:99", addresses: ["10.2.0.1/24"] } } });
+  assert.deepEqual(errors, [
     "interfaces.eth0.mac: 52:54:00:00:00:99 is not one of the node's MAC addresses; add it with --add-mac",
   ]);
   assert.deepEqual(
@@ -266,9 +266,9 @@ test("the node's own address is on some link, and its ports are its own", () => 
 });
 
 test("arrays too small for their level, disks used twice, sizes that do not add up", () => {
-  const faults = (settings: Settings): string[] => errorsOf({ disks: selected, ...settings });
+  const errors = (settings: Settings): string[] => errorsOf({ disks: selected, ...settings });
   assert.deepEqual(
-    faults({
+    errors({
       arrays: {
         r5: { level: 5, disks: ["a", "b"] },
         r6: { level: 6, disks: ["three"], chunk: "65KiB", scrub: "weekly" },
@@ -297,7 +297,7 @@ test("arrays too small for their level, disks used twice, sizes that do not add 
     ],
   );
   const shares = (...sizes: string[]): string[] =>
-    faults({
+    errors({
       arrays: Object.fromEntries(
         sizes.map((size, index) => [`a${index}`, { level: 5, disks: ["three"], size }]),
       ),
@@ -321,21 +321,21 @@ test("arrays too small for their level, disks used twice, sizes that do not add 
 test("file systems and swap can share a disk if each has a size", () => {
   const disks = { ssd: { bus: "nvme", size: "100GB" }, b: { serial: "b" } } as const;
   const on = { disk: "ssd" };
-  const faults = (...sizes: (string | undefined)[]): string[] =>
+  const errors = (...sizes: (string | undefined)[]): string[] =>
     errorsOf({
       disks,
       filesystems: Object.fromEntries(sizes.map((size, index) => [`/f${index}`, { on, type: "ext4", size }])),
     });
-  assert.deepEqual(faults("8GB", "25%", "rest"), []);
+  assert.deepEqual(errors("8GB", "25%", "rest"), []);
   assert.match(
-    faults("8GB", undefined).join(),
+    errors("8GB", undefined).join(),
     /the file system \/f1 already uses the whole disk; to share it/,
   );
-  assert.match(faults("rest", "rest").join(), /only one array or file system can have size rest on ssd/);
-  assert.match(faults("60GB", "50%").join(), /the sizes on ssd exceed the disk size: 60GB \+ 50% of 100GB/);
-  assert.deepEqual(faults("1MB"), ["filesystems./f0.size: 1MB is too small; the minimum is 16MiB"]);
-  assert.deepEqual(faults(...Array(16).fill("1GB")), []);
-  assert.match(faults(...Array(17).fill("1GB")).join(), /f16.on: a disk can hold at most 16 file systems/);
+  assert.match(errors("rest", "rest").join(), /only one array or file system can have size rest on ssd/);
+  assert.match(errors("60GB", "50%").join(), /the sizes on ssd exceed the disk size: 60GB \+ 50% of 100GB/);
+  assert.deepEqual(errors("1MB"), ["filesystems./f0.size: 1MB is too small; the minimum is 16MiB"]);
+  assert.deepEqual(errors(...Array(16).fill("1GB")), []);
+  assert.match(errors(...Array(17).fill("1GB")).join(), /f16.on: a disk can hold at most 16 file systems/);
 
   const beside = (filesystems: Settings["filesystems"]): string[] =>
     errorsOf({ disks, arrays: { md: { level: 1, disks: ["ssd", "b"], size: "rest" } }, filesystems });
@@ -512,12 +512,12 @@ test("whatever the settings, checking ends, throws nothing, and each error has a
     fc.property(groups, own, (given, nodes) => {
       const checked = nodes.map(([settings, parents], index) => nodeOf(index, settings, ...parents));
       const proposed = { groups: given, nodes: checked, site: testSite };
-      const faults = validateInventory(proposed);
-      assert.deepEqual(validateInventory(proposed), faults, "the same again");
+      const errors = validateInventory(proposed);
+      assert.deepEqual(validateInventory(proposed), errors, "the same again");
       for (const {
         path: [kind, owner, ...path],
         message,
-      } of faults) {
+      } of errors) {
         assert.ok(path.length > 0 && message !== "");
         if (kind === "node") assert.ok(checked.some(({ name }) => name === owner));
         else assert.ok(given.some(({ name }) => name === owner));

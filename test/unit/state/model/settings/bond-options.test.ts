@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatError } from "../../../../../server/base/lib/errors.ts";
 import {
-  bondOptionFaults,
+  bondOptionErrors,
   readBondOptions,
 } from "../../../../../server/state/model/settings/bond-options.ts";
 
@@ -25,7 +25,7 @@ test("all errors in a bond's options are reported", () => {
     ad_actor_system: "nobody",
     num_grat_arp: 256,
   };
-  assert.deepEqual(bondOptionFaults({ options }, ports).map(formatError), [
+  assert.deepEqual(bondOptionErrors({ options }, ports).map(formatError), [
     "mode: must be set on the bond itself, not in its options",
     "active_slave: is runtime state and cannot be configured; use `primary` to set the preferred NIC",
     "ns_ip6_target: is not supported: it cannot be set through sysfs or systemd-networkd",
@@ -62,15 +62,15 @@ test("an option that the bond's mode does not support is an error", () => {
     ["tlb_dynamic_lb", 1, "balance-alb"],
     ["ad_user_port_key", 1, "balance-xor"],
   ] as const) {
-    const [fault] = bondOptionFaults({ mode, options: { [option]: value } }, ports);
-    assert.deepEqual(fault?.path, [option]);
-    assert.match(fault.message, /^is not supported in mode .*, only in /);
+    const [error] = bondOptionErrors({ mode, options: { [option]: value } }, ports);
+    assert.deepEqual(error?.path, [option]);
+    assert.match(error.message, /^is not supported in mode .*, only in /);
   }
 });
 
 test("a delay is checked against the miimon that the bond gets", () => {
   const errors = (options: Record<string, number>): string[] =>
-    bondOptionFaults({ options }, ports).map(formatError);
+    bondOptionErrors({ options }, ports).map(formatError);
   assert.deepEqual(errors({ updelay: 150, downdelay: 200 }), [
     "updelay: must be a multiple of miimon (100 by default)",
   ]);

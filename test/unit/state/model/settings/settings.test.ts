@@ -158,8 +158,8 @@ test("the schema accepts valid settings unchanged, and returns errors with paths
   fc.assert(
     fc.property(fc.oneof(fc.anything(), fc.jsonValue()), (value) => {
       const read = readSettings(value);
-      if ("faults" in read)
-        assert.ok(read.faults.every(({ path, message }) => Array.isArray(path) && message !== ""));
+      if ("errors" in read)
+        assert.ok(read.errors.every(({ path, message }) => Array.isArray(path) && message !== ""));
     }),
   );
 });
@@ -179,9 +179,9 @@ test("all errors are reported at once, with the paths that the user wrote", () =
     services: { ssh: "on", "ssh.service": "yes" },
     arrays: { a: { level: 4, size: "many" } },
   });
-  assert.ok("faults" in read);
+  assert.ok("errors" in read);
   assert.deepEqual(
-    read.faults.map(errorLocation).sort(),
+    read.errors.map(errorLocation).sort(),
     [
       "arrays.a.level",
       "arrays.a.size",
@@ -203,7 +203,7 @@ test("all errors are reported at once, with the paths that the user wrote", () =
       "vlans.v1.id",
     ].sort(),
   );
-  const messages = read.faults.map(formatError);
+  const messages = read.errors.map(formatError);
   assert.ok(
     messages.includes(
       'interfaces.averyveryverylongname: "averyveryverylongname" has 21 characters; Linux allows at most 15 in an interface name',

@@ -3,15 +3,15 @@ import { TreeRemovalError } from "../../../common/remove-tree.ts";
 import { AppError, httpStatusOf, messageOf, toErrorDetail } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import type { Log } from "../../base/lib/log.ts";
-import type { ProblemResponse } from "../../state/model/responses/problems.ts";
+import type { ErrorResponse } from "../../state/model/responses/errors.ts";
 
 /** Errors as JSON, for the command line and the agents. */
-export function problemHandler(log: Log): ErrorRequestHandler {
+export function jsonErrorHandler(log: Log): ErrorRequestHandler {
   return errorHandler(log, (response, error) => {
     const { code, message, hint } = error;
-    const faults = error.faults.map(toErrorDetail);
-    const problem: ProblemResponse = { code, message, faults, ...(hint === undefined ? {} : { hint }) };
-    response.json(problem);
+    const errors = error.errors.map(toErrorDetail);
+    const body: ErrorResponse = { code, message, faults: errors, ...(hint === undefined ? {} : { hint }) };
+    response.json(body);
   });
 }
 

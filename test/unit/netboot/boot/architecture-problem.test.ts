@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { architectureFault } from "../../../../server/netboot/boot/architecture-fault.ts";
+import { architectureProblem } from "../../../../server/netboot/boot/architecture-problem.ts";
 
 test("the advice for a missing architecture is to build a built image, and to import an imported one", () => {
   const fix = (source?: string) => {
     const image = { name: "site", architecture: "amd64", source };
-    return architectureFault({ name: "n1" } as never, { reference: "site", image } as never, "uefi-arm64")
+    return architectureProblem({ name: "n1" } as never, { reference: "site", image } as never, "uefi-arm64")
       ?.hint;
   };
   assert.equal(fix(), "provision build-image site --architecture arm64");

@@ -20,7 +20,7 @@ export function describeError(error: unknown): string {
 
 function errorText(error: unknown): string {
   if (!(error instanceof AppError)) return `provision: ${messageOf(error)}`;
-  const faults = limitErrors(error.faults)
+  const errors = limitErrors(error.errors)
     .map(toErrorDetail)
     .map(({ place, message }) => {
       const [first = "", ...rest] = message.split("\n");
@@ -30,7 +30,7 @@ function errorText(error: unknown): string {
       return [`  ${escapeControls(place)}: ${first}`, ...rest.map((line) => `      ${line}`)].join("\n");
     });
   const hint = error.hint === undefined ? [] : [`try: ${error.hint}`];
-  return [`provision: ${error.message}`, ...faults, ...hint].join("\n");
+  return [`provision: ${error.message}`, ...errors, ...hint].join("\n");
 }
 
 export function exitStatusOfError(error: unknown): number {

@@ -12,17 +12,17 @@ import {
   pxelinux,
   shim,
 } from "../../state/model/arch.ts";
-import type { HeadFault } from "../../state/model/explanation.ts";
+import type { BootProblem } from "../../state/model/explanation.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import { imageNameOf, parseReference } from "../../state/model/image-reference.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
-import { buildCommand } from "./architecture-fault.ts";
+import { buildCommand } from "./architecture-problem.ts";
 import { type BootPlan, lacking } from "./boot-plan.ts";
 import { rootFormOf } from "./root-arguments.ts";
 
 /** Returns a problem for each file of the plan's image that is missing or unreadable on the head. */
-export function imageFaults(plan: BootPlan): HeadFault[] {
-  const faults: HeadFault[] = [];
+export function imageProblems(plan: BootPlan): BootProblem[] {
+  const problems: BootProblem[] = [];
   const { image, reference } = plan;
   const architecture = image?.architecture ?? plan.architecture ?? hostArchitecture;
   const build = `provision build-image ${imageNameOf(reference)}${architecture === hostArchitecture ? "" : ` --architecture ${architecture}`}`;
@@ -39,18 +39,18 @@ export function imageFaults(plan: BootPlan): HeadFault[] {
   for (const step of ["kernel", "initrd"] as const) {
     const problem = unreadable(image[step]);
     if (problem !== undefined)
-      faults.push({ stops: step, message: `the ${step} ${image[step]} ${problem}`, hint: rebuild });
+      problems.push({ stops: step, message: `the ${step} ${image[step]} ${problem}`, hint: rebuild });
   }
   const isFile = rootFormOf(image, plan.root) === "file";
   const root = isFile ? (image.squashfs ?? "") : join(image.root, "usr");
   const rootProblem = unreadable(root);
   if (rootProblem !== undefined)
-    faults.push({
+    problems.push({
       stops: "root",
       message: `the root file system ${isFile ? root : image.root} ${rootProblem}`,
       hint: rebuild,
     });
-  return faults;
+  return problems;
 }
 
 /** The Debian package of each loader file for amd64. The others come from the arm64 image, or the head builds them. */
@@ -74,12 +74,12 @@ export function loaderFilesOf(firmware: string, kind: LoaderKind): string[] {
 }
 
 /** Returns a problem for each of the loader files that is in none of the directories from which it would be served. */
-export function loaderFaults(
+export function loaderProblems(
   files: readonly string[],
   directoriesOf: (file: string) => readonly string[],
   imageRoot?: string,
-): HeadFault[] {
-  return files.flatMap((file): HeadFault[] => {
+): BootProblem[] {
+  return files.flatMap((file): BootProblem[] => {
     const paths = placesOfLoader(file, directoriesOf(file), imageRoot).map((place) =>
       join(place.directory, place.file),
     );

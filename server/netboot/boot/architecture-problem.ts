@@ -1,5 +1,5 @@
 import { processorOf, raspberryPi } from "../../state/model/arch.ts";
-import type { HeadFault } from "../../state/model/explanation.ts";
+import type { BootProblem } from "../../state/model/explanation.ts";
 import { type ImageArchitecture, parseArchitecture } from "../../state/model/image-architecture.ts";
 import { currentTag, parseReference } from "../../state/model/image-reference.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
@@ -7,7 +7,7 @@ import type { BootPlan } from "./boot-plan.ts";
 
 /** Returns the architecture of the images that a machine with this firmware type runs, if the type determines one. */
 export function architectureOfFirmware(firmware: string | undefined): ImageArchitecture | undefined {
-  // `architectureFault` does not use this case, because a Raspberry Pi can boot files from the administrator instead of an image.
+  // `architectureProblem` does not use this case, because a Raspberry Pi can boot files from the administrator instead of an image.
   if (firmware === raspberryPi.name) return "arm64";
   return firmware === undefined ? undefined : parseArchitecture(processorOf(firmware) ?? "");
 }
@@ -19,11 +19,11 @@ export function buildCommand(reference: string, architecture: ImageArchitecture)
 }
 
 /** Returns a problem if a machine with this firmware type cannot run the plan's image. An unknown firmware type is accepted. */
-export function architectureFault(
+export function architectureProblem(
   node: ClusterNode,
   { reference, image }: Pick<BootPlan, "reference" | "image">,
   firmware: string | undefined,
-): HeadFault | undefined {
+): BootProblem | undefined {
   const processor = firmware === undefined ? undefined : processorOf(firmware);
   if (image === undefined || processor === undefined || processor === image.architecture) return undefined;
   const architecture = parseArchitecture(processor);

@@ -7,7 +7,7 @@ export const reason = z
   .catchall(text)
   .describe("Identifies the error for programs. The other fields are the values in its message.");
 
-export const problemSchema = named("Problem", "An error, as problem details (RFC 9457).", {
+export const problemDetailsSchema = named("Problem", "An error, as problem details (RFC 9457).", {
   type: text.describe("Always `about:blank`."),
   title: text.describe("The name of the HTTP status."),
   status: z.int().describe("The HTTP status."),
@@ -22,10 +22,10 @@ export const problemSchema = named("Problem", "An error, as problem details (RFC
     reason: reason.exactOptional(),
   }).describe("The invalid values in the request."),
 });
-export type ProblemDetails = z.output<typeof problemSchema>;
+export type ProblemDetails = z.output<typeof problemDetailsSchema>;
 
 /** The body of an error response outside `/api/v1`. Its HTTP status follows from `code` (lib/errors.ts). */
-export type ProblemResponse = {
+export type ErrorResponse = {
   code: string;
   message: string;
   faults: readonly ErrorDetail[];
