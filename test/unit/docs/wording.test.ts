@@ -66,7 +66,7 @@ function sourceCode(): { file: string; code: string }[] {
 }
 
 /** These files read or write the released fields `fault`, `faults` and `obstacle`. */
-const filesWithReleasedFields = [
+const filesWithReleasedFields = new Set([
   "agent/membership/reboot-order.ts",
   "agent/reboot/restart.ts",
   "common/contract.ts",
@@ -86,7 +86,7 @@ const filesWithReleasedFields = [
   "server/wiring/head.ts",
   "server/wiring/logged-error.ts",
   "server/workload/jobs/use-cases.ts",
-];
+]);
 
 /** In these files a fault is a defect of hardware, or one that the lab injects. Importers keep their own local names. */
 const filesWithFaults =
@@ -95,7 +95,7 @@ const filesWithFaults =
 test("names follow the glossary in ARCHITECTURE.md, which has errors, refusals and problems", () => {
   const found = sourceCode().flatMap(({ file, code }) =>
     (code.match(/\w*(?:\bfault|Fault|[oO]bstacle)\w*/g) ?? []).flatMap((name) => {
-      const isReleased = /^(?:faults?|obstacle)$/.test(name) && filesWithReleasedFields.includes(file);
+      const isReleased = /^(?:faults?|obstacle)$/.test(name) && filesWithReleasedFields.has(file);
       const isFault =
         /^faulty$|networkFault/i.test(name) || (/fault/i.test(name) && filesWithFaults.test(file));
       return isReleased || isFault ? [] : [`${file}: ${name}`];

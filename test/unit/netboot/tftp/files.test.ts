@@ -197,10 +197,10 @@ function opens(file: ServedFile | undefined): OpenFile {
   return () => Promise.resolve(file);
 }
 
-function fails(error: Error): OpenFile {
+function fails(failure: Error): OpenFile {
   return async () => {
     await Promise.resolve();
-    throw error;
+    throw failure;
   };
 }
 
