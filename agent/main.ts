@@ -89,8 +89,8 @@ async function run(): Promise<void> {
   // This comes first, because the programs that the agent starts inherit its CPUs.
   const confinement = confineProcesses(root);
   await startWatchdog();
-  const stopRenewingLease = renewNfsLease(new URL(config.url).hostname);
-  stopSignal.addEventListener("abort", stopRenewingLease);
+  const stopRenewingNfsLease = renewNfsLease(new URL(config.url).hostname);
+  stopSignal.addEventListener("abort", stopRenewingNfsLease);
   await applyLimitsWithoutSystemd(root);
 
   const agent = createAgent(config, confinement, stopSignal);
@@ -116,6 +116,7 @@ function abortOnTermination(): AbortSignal {
   return controller.signal;
 }
 
+/** Starts the pulse that shows the watchdog daemon that the agent is alive. Without systemd, the check also starts that daemon. */
 async function startWatchdog(): Promise<void> {
   // The first check can load the watchdog's driver, from which the agent later reads whether the watchdog caused this boot.
   await checkWatchdog();
@@ -162,7 +163,7 @@ function createAgent(config: AgentConfig, confinement: Confinement, signal: Abor
   };
 }
 
-/** Creates the session with the head, which reads the reports from the agent's parts and passes the responses to them. */
+/** Creates the session. It builds its reports from the agent's parts, and passes the head's responses to them. */
 function createSession(agent: Agent, signal: AbortSignal): Session {
   const { config, head, joining, rebootOrder, updater, health, readiness, rootKeeper } = agent;
   const heartbeats = connectHeartbeats(config.url);
@@ -200,7 +201,10 @@ function createSession(agent: Agent, signal: AbortSignal): Session {
   );
 }
 
-/** Starts the work that follows an accepted report. None of it is awaited, so that it cannot delay the next report. */
+/**
+ * Starts the work that follows an accepted report or heartbeat: a task, the member list, a live update, a reboot and unsent
+ * incidents. None of it is awaited, so that it cannot delay the next report. `secret` is the node's credential.
+ */
 function handleResponse(agent: Agent, secret: string, response: HeadResponse): void {
   const { tasks, joining, updater, rebootOrder, incidents } = agent;
   if (response.hasTask) void tasks.announced(secret);

@@ -65,6 +65,7 @@ export type SessionClock = {
  *       ▲                                                          │ 403: the head does not know the credential
  *       └──────────────────────────────────────────────────────────┘
  *
+ * In the stage `made`, the agent has generated a credential that the head does not know yet.
  * The stages are stored with the credential, so a restarted agent continues where it was. The session retries without limit,
  * because a head may be down for minutes, or be restored from a backup that is older than this boot.
  */
@@ -121,7 +122,7 @@ export class Session {
       case "exchanged":
         return this.#announceUp();
       case "announced":
-        return this.#reportOnce();
+        return this.#reportAndSleep();
     }
   }
 
@@ -144,14 +145,14 @@ export class Session {
     return isAccepted;
   }
 
-  /** Sends one heartbeat or report, and sleeps until the next is due. */
-  async #reportOnce(): Promise<boolean> {
+  /** Sends a heartbeat, a report or both, and sleeps until the next is due. */
+  async #reportAndSleep(): Promise<boolean> {
     this.#wasUp = true;
     const startedMs = this.#deps.clock.nowMs();
     const isAccepted = this.#heartbeats.areOffered
-      ? await this.#sendHeartbeat()
+      ? await this.#sendHeartbeatAndReport()
       : await this.#postUntilAnswered("/report", () => this.#buildReport());
-    if (isAccepted) await this.#sleepUntil(this.#tickAfter(startedMs, reportIntervalMs));
+    if (isAccepted) await this.#sleepUntilDueOrBondChange(this.#tickAfter(startedMs, reportIntervalMs));
     return isAccepted;
   }
 
@@ -205,7 +206,7 @@ export class Session {
   }
 
   /** Sends a heartbeat, and the report if it is needed. A failed report is not retried here, so that the heartbeats continue. */
-  async #sendHeartbeat(): Promise<boolean> {
+  async #sendHeartbeatAndReport(): Promise<boolean> {
     let report = this.#buildReport();
     const next = await this.#heartbeats.send(report);
     if (next.kind === "nothing") return true;
@@ -220,9 +221,9 @@ export class Session {
       report = { ...this.#buildReport(), load: report.load };
     }
     const outcome = await this.#post("/report", report);
-    if (typeof outcome === "string") this.#logOutageEnd();
+    if (outcome === "accepted" || outcome === "refused") this.#logOutageEnd();
     else {
-      // The inventory is sent again only if this report had it. Otherwise every node would connect at once after an outage.
+      // The hardware and storage are sent again only if this report had them. Otherwise every node would connect at once after an outage.
       if (hasInventory(report)) this.#sampler.notTaken();
       this.#heartbeats.failed(this.#deps.clock.chance());
       this.#logOutageStart("/report", outcome.failure);
@@ -237,8 +238,8 @@ export class Session {
     this.#deps.reported?.(this.#secret, response);
   }
 
-  /** Sleeps until `dueMs`, or until a bond changes. */
-  async #sleepUntil(dueMs: number): Promise<void> {
+  /** Sleeps until `dueMs`. It returns early if a bond of NICs changes, so that the next report is sent at once. */
+  async #sleepUntilDueOrBondChange(dueMs: number): Promise<void> {
     const { clock } = this.#deps;
     for (;;) {
       const nowMs = clock.nowMs();
@@ -266,6 +267,7 @@ export class Session {
     }
   }
 
+  /** Sends one request. If the head accepts a report or the phase `waiting`, it also passes the response on. */
   async #post(path: string, body: object): Promise<"accepted" | "refused" | { failure: string }> {
     const { head } = this.#deps;
     try {

@@ -18,8 +18,9 @@ export type Core = CoreObjects & { useCases: UseCases; close: () => Promise<void
 type CoreOptions = ComposeOptions & { purpose?: "init" | "serve" };
 
 /**
- * Opens and locks the store. With the `purpose` of `init` it may create a cluster where one was before.
- * @throws AppError if another process holds it, or it is lost, damaged or from a newer version
+ * Opens and locks the database, creates the objects that hold state, loads them, and creates the use cases.
+ * Only the `purpose` `init` may replace a lost database with an empty one.
+ * @throws AppError if another process holds the database, or if it is lost, damaged or from a newer version
  */
 export async function openCore(config: Config, options: CoreOptions): Promise<Core> {
   const database = await openStateDirectory(config, options);
@@ -29,7 +30,8 @@ export async function openCore(config: Config, options: CoreOptions): Promise<Co
     await loadStoredState(objects);
     const useCases = createUseCases(objects);
     if (options.purpose === "serve") objects.inventory.checkServable();
-    // A full disk must not stop the head. Until the next attempt, the rules for releases without records apply.
+    // A state directory from an old release has no record of which files belong to the head, so this writes one.
+    // An error is ignored, because a full disk must not stop the head. The next start tries again.
     orUndefined(() => adoptState(config.stateDirectory, objects.directory.nodes));
     return Object.assign(objects, { useCases, close: () => close(objects) });
   } catch (error) {

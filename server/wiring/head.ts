@@ -22,6 +22,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
   const { log, workMonitor, searchPath, restart, active, pair } = options;
 
   const link = new InterfaceMonitor(config, log);
+  // A head that may wait for its interface does so later, in the component `interface`. Any other head must fail now.
   const mayWaitForInterface = options.interfaceTimeoutMs !== 0;
   if (!mayWaitForInterface) checkMachine(config, link.network);
 
@@ -47,6 +48,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
 
     return {
       start: async () => {
+        // If a component fails to start, `start` stops the others and calls `core.close`.
         await components.start(core.close);
         void logInvalidInventory(core.useCases, log);
         logServing(config, log);

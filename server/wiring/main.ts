@@ -11,8 +11,8 @@ import { loggedError } from "./logged-error.ts";
 import type { HeadFactory } from "./member.ts";
 import { createRole } from "./role.ts";
 
-/** A request that restarts the head has this long to send its response. */
-const responseMs = 50;
+/** A restart is delayed by this time, so that the head can still respond to the request that caused it. */
+const restartDelayMs = 50;
 
 type ServeOptions = {
   /** Forces proxyDHCP mode, regardless of the configuration. */
@@ -72,13 +72,14 @@ export async function serve(
       throw error;
     }
 
-    const workWhileStopped = await Promise.race([restartRequested, shutdown.requested]);
+    const workBeforeRestart = await Promise.race([restartRequested, shutdown.requested]);
     await role.stop();
-    await workWhileStopped?.();
+    await workBeforeRestart?.();
   }
   return 0;
 }
 
+/** Creates the head's log. It carries the monitor, so that every `RepeatedWork` that gets the log can report its failures. */
 function createLog(workMonitor: WorkMonitor): Log {
   const logger = pino(
     {
@@ -91,7 +92,7 @@ function createLog(workMonitor: WorkMonitor): Log {
   return Object.assign(logger, { reportsTo: workMonitor });
 }
 
-/** The handlers stay installed, so that a second signal does not interrupt pending writes. */
+/** Turns SIGTERM, SIGINT and SIGHUP into a request to shut down. The handlers stay installed, so that a second signal does not interrupt pending writes. */
 function watchShutdownSignals(log: Log): { signal: AbortSignal; requested: Promise<undefined> } {
   const received = Promise.withResolvers<NodeJS.Signals>();
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const)
@@ -111,12 +112,12 @@ function watchRestartRequests(): {
   restartRequested: Promise<(() => Promise<void>) | undefined>;
 } {
   const { promise, resolve } = Promise.withResolvers<(() => Promise<void>) | undefined>();
-  return { restart: (work) => void setTimeout(resolve, responseMs, work), restartRequested: promise };
+  return { restart: (work) => void setTimeout(resolve, restartDelayMs, work), restartRequested: promise };
 }
 
 /**
- * A lab passes a listening socket to its head, whose own loopback interface is out of a browser's reach. The listener
- * closes it when it stops, so the result returns the descriptor only to the first head of this process.
+ * Returns a function that hands out the inherited API socket once. A lab passes such a socket, because a browser cannot
+ * reach the loopback interface of the lab's head. A head closes the socket when it stops, so a restarted head gets none.
  */
 function inheritApiSocket(): () => number | undefined {
   const text = process.env["PROVISION_API_FD"] ?? "";

@@ -7,7 +7,7 @@ import type { MemberDeps } from "./member.ts";
 
 type Deps = Omit<MemberDeps, "config" | "membership"> & { configFile: string };
 
-/** Creates what this machine's files make it: a single head, one of two, or a witness. Returns undefined for a removed member. */
+/** Creates this machine's role: a single head, one of a pair, or a witness. Returns undefined if it was removed from its pair. */
 export async function createRole(deps: Deps, signal: AbortSignal): Promise<Lifecycle | undefined> {
   const { searchPath, log, restart } = deps;
   const witnessDirectory = readWitnessDirectory(deps.configFile);

@@ -33,7 +33,7 @@ const reconnectMs = 15_000;
 /** The components of one step of the start. A component that is switched off is undefined. */
 type Step = (Component | undefined)[];
 
-/** Returns the head's components in the order in which they start. They stop in the reverse order. */
+/** Creates the components that `servers` lacks, and returns all in the order in which they start. They stop in reverse. */
 export function startOrder(
   core: Core,
   servers: Servers,
@@ -53,7 +53,7 @@ export function startOrder(
     atStart("isolation", () => prohibitRealNodes(config, directory)),
     // The socket of the CLI opens early, so that `status` works during the start.
     { name: "api", start: apiSocket.start, stop: apiSocket.stop },
-    // The agent that a previous head left running keeps waiting only while a head is connected to it.
+    // A previous head may have left its own agent running. This connects early, because that agent waits only while connected.
     agent.formerAgent,
     localWork(core, options),
 
@@ -89,7 +89,10 @@ export function startOrder(
   return steps.flat().filter((component) => component !== undefined);
 }
 
-/** A takeover must not make DHCP and the agents wait for another program, so it waits only at `finish`. */
+/**
+ * Splits the start of a supervised program in two. In a takeover, `begin` launches it and only `finish` waits for it, so
+ * that it does not delay DHCP and the agents. In a normal start, `begin` does both.
+ */
 function slowProgram(
   component: Component | undefined,
   isTakeover: boolean,

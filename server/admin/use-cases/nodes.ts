@@ -50,7 +50,7 @@ export class NodeUseCases {
     });
   }
 
-  /** Plans the new nodes. If the head chooses their addresses, it probes them, and plans again if a device replies. */
+  /** Plans the new nodes and validates their values. If the head chooses their addresses, it probes them, and plans again if a device replies. */
   #planWithFreeAddresses(request: AddNodesRequest, view: InventoryView): Promise<NewNode[]> {
     const headChoosesAddresses = request.ip === undefined;
     return this.#inventory.withFreeAddresses(

@@ -73,7 +73,8 @@ export class BootScripts {
 
   /**
    * Starts a boot if the client at `address` may boot as the node and a download slot is free. Returns the boot script,
-   * or a script that waits and retries. `claimed` is the machine that the request's path names.
+   * or a script that waits and retries. A node can also get the script of a one-time boot, or one that boots its local
+   * disk. `claimed` is the machine that the request's path names.
    */
   beginBoot(claimed: BootIdentity, address: string, client: ScriptClient = ipxeClient): string {
     const { directory, access, bootPlans, oneTimeBoots } = this.#deps;

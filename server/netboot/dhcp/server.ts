@@ -105,11 +105,13 @@ class Server {
   readonly #site: DhcpSite;
   readonly #ports: { server: number; client: number };
   readonly #counters = new Counters();
+  /** Records what happened to each client's requests, for the `why` command. */
   readonly #contacts: DhcpContacts;
   /**
    * The buffer that is reused for encoding all replies. Each reply is sent or copied before the next one is encoded.
    */
   readonly #replyBuffer = new ByteWriter(2048);
+  /** The state that `decide` reads. */
   #view: DhcpView;
   #writer: LeaseWriter;
   #port: DatagramPort | undefined;
@@ -144,6 +146,7 @@ class Server {
 
     this.#checkBacklog(nowMs);
     if (this.#admission === "none") return this.#shedLoad(bytes, "overloaded");
+    // A busy server finishes the exchanges in progress, but begins no new ones.
     if (this.#admission === "finish" && isDiscover(bytes)) return this.#shedLoad(bytes, "busy");
 
     try {
@@ -183,10 +186,12 @@ class Server {
     });
   }
 
+  /** Saves the leases of a decision, sends its reply if it has one, and records its events. */
   #applyDecision(request: DhcpRequest, decision: Decision): void {
     switch (decision.kind) {
       case "reply": {
-        if (this.#claimOfferedAddress(request, decision)) this.#saveAndSend(request, decision);
+        const maySendNow = this.#holdAndProbeAddress(request, decision);
+        if (maySendNow) this.#saveAndSend(request, decision);
         return;
       }
       case "update": {
@@ -204,7 +209,7 @@ class Server {
    * Holds an offered pool address for the client, and probes an address that another host may use. Returns true if the
    * reply can be sent now. Otherwise, `OfferProbes` sends it after the probe, or drops the request.
    */
-  #claimOfferedAddress(request: DhcpRequest, reply: Reply): boolean {
+  #holdAndProbeAddress(request: DhcpRequest, reply: Reply): boolean {
     const { hold, bmcIp } = reply;
     if (this.#probes === undefined) {
       if (hold !== undefined) this.#view.leases.hold(hold.ip, request.mac, hold.untilMs);

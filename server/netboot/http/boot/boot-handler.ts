@@ -55,8 +55,9 @@ type Target<Kind> = Extract<BootTarget, { kind: Kind }>;
 
 /**
  * Serves the files that firmware and loaders fetch. It bypasses Express, which would cost more than the responses do.
- * The path identifies the machine. Except for loaders, the source address must be the node's. A boot requests the
- * loader, the script, the kernel, the initrd and the overlay, in that order:
+ * The path identifies the machine. A request that starts a boot, or fetches a node's kernel, initrd, root file or overlay,
+ * must come from the node's address. A boot requests the loader, the script, the kernel, the initrd and the overlay, in
+ * that order. The paths are:
  *
  *     /boot/MACHINE/loader/FILE             a boot loader, for UEFI HTTP Boot
  *     /boot/MACHINE/script.{ipxe,grub}      the boot script, which starts a boot
@@ -84,7 +85,7 @@ export function bootHandler(deps: BootHandlerDeps): BootHandler {
   };
 }
 
-/** Checks a request, and calls the handler for its target. It is not `async`, so that a script costs no promise. */
+/** Checks a request, and calls the handler for its target. It is not `async`, so that a script request allocates no promise. */
 function serve(deps: BootHandlerDeps, exchange: Exchange, target: BootTarget): Promise<void> | void {
   const { request, response } = exchange;
   if (request.method !== "GET" && request.method !== "HEAD") {
@@ -193,7 +194,7 @@ async function openLoader({ files, loaderPlaces }: BootHandlerDeps, file: string
   return await files.open(paths.at(-1) ?? "");
 }
 
-/** Sends the boot script. A GET request starts a boot, and a HEAD request changes nothing. */
+/** Adds a script request to the batch, which renders and sends it. A GET request starts a boot, and a HEAD request changes nothing. */
 function sendScript(deps: BootHandlerDeps, exchange: Exchange, target: Target<"script">): void {
   const { request, response } = exchange;
   const { bootScripts, scripts } = deps;
@@ -219,6 +220,7 @@ async function sendImageFile(
   const { bootPlans, bootQueue, initrds, transfers } = deps;
   const { bootId, file: step } = target;
   const fileRequest = { machine: parseMachine(target.machine), address: clientAddress(request), file: step };
+  // Only the URL of the root file has no boot ID.
   const { subject, node } =
     bootId === undefined ? requireNode(deps, fileRequest) : requireBoot(deps, fileRequest, bootId);
 
@@ -243,6 +245,7 @@ function storedPath(image: ImageVersion, file: "kernel" | "image"): string {
   return file === "kernel" ? image.kernel : (image.squashfs ?? image.root);
 }
 
+/** Sends the public part of the overlay. An image that was built without TLS gets the whole overlay here. */
 async function sendOverlay(
   deps: BootHandlerDeps,
   { request, response }: Exchange,
