@@ -18,7 +18,7 @@ type Options = { directory: Directory; dryRun: boolean; author: Author; warnings
  * Describes a validated change as a plan, and commits it unless it is empty or a dry run. Call it inside `Inventory.exclusive`.
  * The description comes first, because it compares with the stored inventory and the history records its lines.
  */
-export async function commitAndDescribe(
+export async function describeAndCommit(
   { inventory, config }: ChangeDeps,
   change: Change,
   { directory, dryRun, author, warnings = [] }: Options,

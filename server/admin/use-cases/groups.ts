@@ -28,7 +28,7 @@ import { allGroup, lineagesOf } from "../../state/model/lineage.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import { type Group, nameError } from "../../state/model/node.ts";
 import type { Author } from "../../state/store/history-store.ts";
-import { commitAndDescribe, type ChangeDeps } from "./change-result.ts";
+import { describeAndCommit, type ChangeDeps } from "./change-result.ts";
 
 type Deps = ChangeDeps & { frontend?: Pick<Frontend, "sync">; slurm?: SlurmCluster };
 
@@ -87,7 +87,7 @@ export class GroupUseCases {
       const change = await inSlices(replaceGroups(groups, undefined, directory));
       const rejected = `cannot remove the ${names.length === 1 ? "group" : "groups"} ${names.join(", ")}`;
       const warnings = await this.#checkReplacement(change, view, rejected);
-      const result = await commitAndDescribe(this.#deps, change, { directory, dryRun, author, warnings });
+      const result = await describeAndCommit(this.#deps, change, { directory, dryRun, author, warnings });
       return { ...result, changed: names, unchanged: [], failed: [] };
     });
   }
@@ -106,7 +106,7 @@ export class GroupUseCases {
         throw new AppError("conflict", `the group ${newName} already exists`);
       const change = await inSlices(replaceGroups([group], newName, directory));
       const warnings = await this.#checkReplacement(change, view, rejected);
-      const result = await commitAndDescribe(this.#deps, change, { directory, dryRun, author, warnings });
+      const result = await describeAndCommit(this.#deps, change, { directory, dryRun, author, warnings });
       if (!dryRun && change.savedServices.length > 0) await this.#deps.frontend?.sync();
       return { ...result, changed: [name], unchanged: [], failed: [] };
     });
@@ -159,7 +159,7 @@ export class GroupUseCases {
       ...removalWarnings(request, [{ before, after }], view.directory),
       ...(await bondWarningsOf(after, view)),
     ];
-    const result = await commitAndDescribe(this.#deps, change, {
+    const result = await describeAndCommit(this.#deps, change, {
       directory: view.directory,
       dryRun,
       author,

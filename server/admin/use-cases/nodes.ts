@@ -22,7 +22,7 @@ import type { NewNode } from "../../state/store/node-store.ts";
 import { localBootWarnings } from "../../state/inventory/validate/local-boot.ts";
 import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { ineffectiveFiles } from "../../state/inventory/validate/ineffective-files.ts";
-import { commitAndDescribe, type ChangeDeps } from "./change-result.ts";
+import { describeAndCommit, type ChangeDeps } from "./change-result.ts";
 import { checkRenumbering } from "../../state/inventory/renumbering.ts";
 
 /**
@@ -45,7 +45,7 @@ export class NodeUseCases {
       const validationWarnings = await this.#inventory.validate({ added });
       const warnings = await newNodeWarnings(request, added, view, validationWarnings);
       const options = { directory: view.directory, dryRun, author, warnings };
-      const result = await commitAndDescribe(this.#deps, { ...noChange, added }, options);
+      const result = await describeAndCommit(this.#deps, { ...noChange, added }, options);
       return { ...result, changed: added.map(({ name }) => name), unchanged: [], failed: [] };
     });
   }
@@ -88,7 +88,7 @@ export class NodeUseCases {
       ];
       const options = { directory: view.directory, dryRun, author, warnings };
       return {
-        ...(await commitAndDescribe(this.#deps, { ...noChange, updated }, options)),
+        ...(await describeAndCommit(this.#deps, { ...noChange, updated }, options)),
         changed: updated.map(({ before }) => before.name),
         unchanged: edits.filter(({ diff }) => isEmptyDiff(diff)).map(({ before }) => before.name),
         failed: [],
@@ -107,7 +107,7 @@ export class NodeUseCases {
       await this.#inventory.checkTemplates({ removed });
       await this.#inventory.checkServers({ removed });
       return {
-        ...(await commitAndDescribe(this.#deps, { ...noChange, removed }, { directory, dryRun, author })),
+        ...(await describeAndCommit(this.#deps, { ...noChange, removed }, { directory, dryRun, author })),
         changed: removed.map(({ name }) => name),
         unchanged: [],
         failed: kept.map(({ name }) => ({
