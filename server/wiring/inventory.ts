@@ -49,8 +49,8 @@ export function createInventory(deps: Deps): Inventory {
     records: deps.records,
     directory,
     history: deps.history,
-    renderErrors: (nodes, proposed) => nodeFiles.errors(nodes, proposed),
-    dependentNodes: (stored, proposed) => nodeFiles.dependentNodes(stored, proposed),
+    renderErrors: (nodes, proposed) => nodeFiles.trials.errors(nodes, proposed),
+    dependentNodes: (stored, proposed) => nodeFiles.trials.dependentNodes(stored, proposed),
     fitErrors: (nodes, proposed) =>
       newFitErrors({ directory, catalog, defaultImage, tracker }, nodes, proposed),
     fileErrors: async (nodes, proposed, warn) => {

@@ -10,7 +10,7 @@ import { systemClock as clock } from "../base/lib/clock.ts";
 import { AppError, messageOf } from "../base/lib/errors.ts";
 import type { Log } from "../base/lib/log.ts";
 import { pause, unlessAborted } from "../base/os/timers.ts";
-import { makePrograms } from "../nodes/overlay/node-files.ts";
+import { makePrograms } from "../nodes/overlay/programs.ts";
 import type { Component } from "../state/host/components.ts";
 import type { Registry } from "../nodes/trust/registry.ts";
 import type { Core } from "./core.ts";

@@ -101,7 +101,7 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
     directory.applySiteFiles(
       withEmptyTemplates(files, [...invalidFiles, ...absent.map(({ subject }) => subject)]),
     );
-    report(await nodeFiles.errors(nodes, directory), placed);
+    report(await nodeFiles.trials.errors(nodes, directory), placed);
     const slurmConf = bytesOf(files.get("slurm.conf") ?? { path: "slurm.conf" }).toString();
     const misnamed = nameErrors(
       slurmConf,

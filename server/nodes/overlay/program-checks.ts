@@ -13,7 +13,8 @@ import { resolveInside } from "../image/foreign-tree.ts";
 import { runWithFiles } from "./checker-sandbox.ts";
 import { checkerOf, type FileChecker } from "./file-checkers.ts";
 import type { OverlayFile } from "./files/overlay-file.ts";
-import { type NodeFiles, ownerOf } from "./node-files.ts";
+import type { NodeFiles } from "./node-files.ts";
+import { ownerOf } from "./trial-renderings.ts";
 
 /** `directory` is the stored inventory. */
 type Deps = {

@@ -1,0 +1,186 @@
+import { AppError, formatError, type ValidationError } from "../../base/lib/errors.ts";
+import { inSlices, mapInSteps } from "../../base/lib/steps.ts";
+import type { Owner } from "../../state/model/description.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import { similarityKey } from "../../state/model/inventory-errors.ts";
+import { namesText } from "../../state/model/names-text.ts";
+import { effectiveSettings, settingOrigins } from "../../state/model/settings/effective.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { ClusterFiles, hostsDigest } from "./files/cluster-files.ts";
+import { ownFileErrors, renderOwnTemplate } from "./files/custom-files.ts";
+import { overlayFiles } from "./files/overlay.ts";
+import { siteView } from "./files/site-view.ts";
+import { nodeView, type NodeView, type OverlayInput } from "./files/view.ts";
+import type { Templates } from "../../base/template/engine.ts";
+import { BudgetError } from "../../base/template/bounds.ts";
+import { dependentNodes } from "./dependent-nodes.ts";
+import type { TimeZones } from "./time-zones.ts";
+import { noPrograms, type OverlayInputs, withoutSecrets } from "./overlay-inputs.ts";
+
+/** The state of validating one change. `sound` has the settings and lineages whose generated files have been rendered without an error. */
+type Validation = {
+  templates: Templates;
+  own: Templates | undefined;
+  common: ClusterFiles;
+  sound: Set<object>;
+};
+
+/** Renders overlays without serving them, to find the errors that a stored or proposed inventory would cause at a boot. */
+export class TrialRenderings {
+  readonly #inputs: OverlayInputs;
+  readonly #templates: Templates;
+  readonly #timeZones: TimeZones;
+
+  constructor(inputs: OverlayInputs, templates: Templates, timeZones: TimeZones) {
+    this.#inputs = inputs;
+    this.#templates = templates;
+    this.#timeZones = timeZones;
+  }
+
+  /** Renders the nodes of a proposed inventory, and returns each error once, with all nodes that have it. Packets are answered meanwhile. */
+  async errors(nodes: readonly ClusterNode[], directory: Directory): Promise<readonly ValidationError[]> {
+    const sampled = this.#inputs.siteTemplates(directory)?.sampled();
+    /** The errors of the current node's templates. Finding the files that they belong to then renders nothing again. */
+    const errors = new Map<string, unknown>();
+    const render: Templates["render"] = (name, view) => {
+      if (errors.has(name)) throw errors.get(name);
+      try {
+        return sampled?.render(name, view) ?? "";
+      } catch (error) {
+        errors.set(name, error);
+        throw error;
+      }
+    };
+    const validation: Validation = {
+      templates: this.#templates.sampled(),
+      own: sampled && { ...sampled, render },
+      common: new ClusterFiles(),
+      sound: new Set(),
+    };
+    const found = new Map<string, { error: ValidationError; nodes: string[] }>();
+    const take = (node: ClusterNode): void => {
+      // Reaching a limit takes about a second, so the first node that does ends the check.
+      if (errors.values().some(exceedsBudget)) return;
+      errors.clear();
+      for (const error of this.#errorsOf(node, directory, validation)) {
+        // Nodes with the same error share one entry.
+        const key = similarityKey(error);
+        const known = found.get(key);
+        if (known === undefined) found.set(key, { error, nodes: [node.name] });
+        else known.nodes.push(node.name);
+      }
+    };
+    if (nodes.length > 0) await this.#prepareLists(directory);
+    await inSlices(mapInSteps(nodes, take));
+    return [...found.values()].map(({ error, nodes: names }) => ({
+      ...error,
+      message: `${error.message} (${namesText(names)})`,
+    }));
+  }
+
+  /** Computes in slices what the first synchronous rendering would otherwise compute at once. */
+  async #prepareLists(directory: Directory): Promise<void> {
+    await inSlices(hostsDigest({ nodes: directory.nodes(), head: this.#inputs.head(), directory }));
+  }
+
+  /** Returns a function that throws what the rendering of a node's overlay would throw. It is valid until the inventory or a template changes. */
+  async renderer(directory: Directory): Promise<(node: ClusterNode) => void> {
+    const [templates, ownTemplates] = [
+      this.#templates.sampled(),
+      this.#inputs.siteTemplates(directory)?.sampled(),
+    ];
+    const common = new ClusterFiles();
+    const rendered = new Set<object>();
+    await this.#prepareLists(directory);
+    return (node) => {
+      const { files } = effectiveSettings(node, directory);
+      // All other parts of the overlay depend only on values that were validated before they were stored.
+      if (files === undefined) return;
+      for (const { template } of Object.values(files))
+        if (template !== undefined)
+          this.#inputs.localFiles.use(template, this.#inputs.siteTemplates(directory));
+      const input = this.#inputs.of(node, directory, withoutSecrets(node, noPrograms));
+      renderOwnTemplates(input.settings, nodeView(input, []), ownTemplates);
+      if (!rendered.has(files))
+        overlayFiles(templates, { ...input, ...(ownTemplates && { ownTemplates }) }, common);
+      rendered.add(files);
+    };
+  }
+
+  /** Returns nodes whose templates may fail in a proposed inventory, although their own settings are unchanged. */
+  async dependentNodes(stored: Directory, proposed: Directory): Promise<readonly ClusterNode[]> {
+    const own = this.#inputs.siteTemplates(proposed);
+    return own === undefined ? [] : inSlices(dependentNodes(own, stored, proposed));
+  }
+
+  #errorsOf(
+    node: ClusterNode,
+    directory: Directory,
+    { templates, own: ownTemplates, common, sound }: Validation,
+  ): ValidationError[] {
+    const settings = effectiveSettings(node, directory);
+    // Generated files do not depend on variables, so a node that sets nothing else stands for all nodes of its groups.
+    const setsMore = Object.keys(node.settings ?? {}).some((section) => section !== "variables");
+    const kind = setsMore ? settings : directory.lineage(node.groups);
+    if (sound.has(kind) && settings.files === undefined) return [];
+    const zoneError = settings.timezone === undefined ? undefined : this.#timeZones.error(settings.timezone);
+    if (zoneError !== undefined) {
+      const { kind, name } = ownerOf(node, ["timezone"], directory);
+      return [{ path: [kind, name, "settings", "timezone"], message: zoneError }];
+    }
+    const input = this.#inputs.of(node, directory, withoutSecrets(node, noPrograms));
+    try {
+      // Of the nodes that share their settings, only the administrator's templates can fail for one and not for another.
+      if (sound.has(kind)) renderOwnTemplates(settings, nodeView(input, []), ownTemplates);
+      else overlayFiles(templates, ownTemplates === undefined ? input : { ...input, ownTemplates }, common);
+      sound.add(kind);
+      return [];
+    } catch (error) {
+      if (!(error instanceof AppError)) throw error;
+      const own = ownFileErrors(input.settings, nodeView(input, common.errors(input.nodes)), ownTemplates);
+      if (own.length === 0)
+        return errorMessages(error).map((message) => ({
+          path: ["node", node.name],
+          message,
+        }));
+      return own.flatMap(({ path, errors }) => {
+        const { kind, name } = ownerOf(node, ["files", path], directory);
+        return errors.map((error) => ({
+          path: [kind, name, "settings", "files", path],
+          message: formatError(error),
+        }));
+      });
+    }
+  }
+}
+
+function renderOwnTemplates(
+  settings: OverlayInput["settings"],
+  view: NodeView,
+  templates: Templates | undefined,
+): void {
+  const values = siteView(settings, view);
+  for (const { template, secret } of Object.values(settings.files ?? {})) {
+    if (template !== undefined && templates !== undefined)
+      renderOwnTemplate(templates, { template, secret }, values);
+  }
+}
+
+function exceedsBudget(error: unknown): boolean {
+  return error instanceof AppError && error.cause instanceof BudgetError;
+}
+
+export function errorMessages({ message, errors }: AppError): string[] {
+  return errors.length === 0 ? [message] : errors.map(formatError);
+}
+
+/** Returns the node or group that sets a setting. For a file, that is the one that names its template. */
+export function ownerOf(node: ClusterNode, setting: readonly string[], directory: Directory): Owner {
+  const origins = settingOrigins(node, directory).filter(({ path }) =>
+    setting.every((key, at) => path[at] === key),
+  );
+  const from = (origins.find(({ path }) => path[2] === "template") ?? origins[0])?.from ?? "node";
+  return from === "node"
+    ? { kind: "node", name: node.name }
+    : { kind: "group", name: from.slice("group ".length).split(" > ").at(-1) ?? "" };
+}
