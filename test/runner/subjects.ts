@@ -30,7 +30,7 @@ const subjects = {
   packages: "{package,packages,rpm,oci-*,node-image-package,npm-lab,lintian,snmp-bundle,install,setup}",
   upgrades: "{released-images,*-upgrade}",
   vagrant: "{vagrant,test-cluster}",
-  tutorial: "walk-through",
+  tutorial: "{walk-through,manual-*}",
 };
 
 export type Subject = keyof typeof subjects;
