@@ -3,6 +3,7 @@ import { initrdChecks, ipxeAgeChecks, unknownMachineChecks } from "../../netboot
 import { cacheChecks } from "../../netboot/caches/doctor.ts";
 import { switchChecks } from "../../nodes/discovery/doctor.ts";
 import { healthWarnings } from "../../nodes/health/doctor.ts";
+import { rootLoginChecks } from "../../nodes/overlay/doctor.ts";
 import { recoveryChecks } from "../../nodes/recovery/doctor.ts";
 import { nodeClockChecks } from "../../nodes/time/doctor.ts";
 import { identityChecks } from "../../nodes/tpm/doctor.ts";
@@ -32,6 +33,7 @@ export type Reported = {
   status?: StatusResponse;
   images?: readonly ImageResponse[];
   hasOldSlurmLimits?: boolean;
+  hasRootKeyFiles?: boolean;
   upgradeSteps?: readonly UpgradeStep[];
   identities?: IdentitySummary | undefined;
   plainNodes?: readonly PlainNodeResponse[] | undefined;
@@ -51,6 +53,7 @@ export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promi
   ({ images = [], searchPath }) => architectureChecks(images, searchPath),
   ({ config, status }) => (status ? heartbeatChecks(config.ports.http, status, Date.now()) : []),
   accountChecks,
+  rootLoginChecks,
   identityChecks,
   cacheChecks,
   managementChecks,

@@ -44,6 +44,7 @@ import { createSnapshot } from "./snapshots.ts";
 import { StatusUseCases } from "./status.ts";
 import { storedDataProblems } from "./stored-data.ts";
 import { TokenUseCases } from "./tokens.ts";
+import { bringsRootKey } from "../../nodes/overlay/doctor.ts";
 import { upgradeSteps } from "../upgrade/steps.ts";
 import { SitePlanner } from "../site-plan/site-planner.ts";
 
@@ -124,6 +125,10 @@ export function createUseCases(deps: UseCaseDeps) {
     backups,
     storedData: { problems: () => storedDataProblems(deps) },
     upgrade: { steps: () => upgradeSteps(deps) },
+    rootKeys: {
+      areInSettings: () =>
+        [...directory.groups(), ...directory.nodes()].some(({ settings }) => bringsRootKey(settings ?? {})),
+    },
     metrics: new MetricsUseCases(deps, problems),
     tokens,
   };

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { appendFileSync, writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import type { CheckJson } from "../../../server/state/model/check.ts";
+import { offlineHead } from "../../support/head/offline-head.ts";
 import { fakeHead, headDirectory, page } from "./fake-head.ts";
 import { provision } from "./in-process.ts";
 import { image, status } from "./fixtures.ts";
@@ -41,6 +42,34 @@ describe("provision doctor", { concurrency: 2 }, () => {
     assert.equal(checks.get("database")?.state, "ok");
     assert.equal(checks.get("head")?.state, "warn");
     assert.match(checks.get("image")?.fix ?? "", /^provision build-image debian-13$/);
+  });
+
+  it("warns until root has an SSH key for the nodes, by any means", async (context) => {
+    const head = offlineHead(context);
+    const key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl";
+    const check = async () =>
+      checksOf((await provision(["doctor", "--json", "--config", head.config])).stdout).get("root login");
+    const warning = await check();
+    assert.equal(warning?.state, "warn");
+    assert.match(warning.fix ?? "", /to authorizedKeys in \S+provision\.yaml/);
+
+    await head.run("add-node", "n001", "--mac", "52:54:00:00:00:01");
+    const [keys, sshd] = ["files./root/.ssh/authorized_keys", "files./etc/ssh/sshd_config.d/site.conf"];
+    for (const [command, name, file, content, state] of [
+      ["set-node", "n001", keys, key, undefined],
+      ["set-group", "compute", keys, key, undefined],
+      ["set-group", "compute", keys, "# none yet", "warn"],
+      ["set-group", "compute", sshd, "TrustedUserCAKeys /etc/ssh/users.pub", undefined],
+      ["set-group", "compute", sshd, "X11Forwarding no", "warn"],
+    ]) {
+      await head.run(command, name, "--setting", `${file}.content=${content}`);
+      assert.equal((await check())?.state, state, content);
+      await head.run(command, name, "--unset", "files");
+    }
+
+    assert.equal((await check())?.state, "warn");
+    appendFileSync(head.config, `authorizedKeys: [${key}]\n`);
+    assert.equal(await check(), undefined);
   });
 
   it("reports every error of the configuration, and still checks the machine", async (context) => {

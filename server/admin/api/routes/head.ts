@@ -27,11 +27,12 @@ export const headRoutes = {
     // Errors can quote templates and the content of files.
     role: "admin",
     response: checkSchema,
-    handler: async (_, { cluster, storedData, slurm, upgrade }) => ({
+    handler: async (_, { cluster, storedData, slurm, upgrade, rootKeys }) => ({
       faults: summarizeErrors(await cluster.check()).map(toErrorDetail),
       problems: storedData.problems(),
       upgradeSteps: await upgrade.steps(),
       hasOldSlurmLimits: slurm.hasOldLimits(),
+      hasRootKeyFiles: rootKeys.areInSettings(),
     }),
   }),
   "POST /api/v1/backups": jsonRoute({

@@ -29,7 +29,7 @@ import { labNamespaceToEnter, labOfConfig } from "../../../state/config/test-hea
 
 const text: CommandText = {
   summary: "check the head's machine and configuration, and suggest fixes",
-  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, firewalld, ufw and SELinux, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, how the nodes are identified, rack caches, the nodes that do not use TLS, the nodes' health checks, disk space, the database, the default image, the packages for nodes of another architecture, the standby head, and the head itself if it is running. After an upgrade, it names the steps that remain. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
+  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, firewalld, ufw and SELinux, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, whether root has an SSH key for the nodes, how the nodes are identified, rack caches, the nodes that do not use TLS, the nodes' health checks, disk space, the database, the default image, the packages for nodes of another architecture, the standby head, and the head itself if it is running. After an upgrade, it names the steps that remain. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
 
 Each line starts with "ok", "!" (a warning: the head can run, but something is missing) or "x" (a failure that you must fix).`,
   examples: [

@@ -100,6 +100,9 @@ export const checkSchema = z.strictObject({
   hasOldSlurmLimits: optionalFlag.describe(
     "True if an earlier release has set up Slurm, and `enforceLimits` has not been chosen since.",
   ),
+  hasRootKeyFiles: optionalFlag.describe(
+    "True if the files or mounts of a node or group may bring an SSH key for root.",
+  ),
 });
 
 export const snapshotSchema = z.strictObject({
