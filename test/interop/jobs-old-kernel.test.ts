@@ -15,7 +15,7 @@ import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
 const { mexec, place, stop } = await passingAgent();
 after(stop);
 const oldKernel = join(place, "old-kernel");
-await execa("cc", ["-o", oldKernel, join(import.meta.dirname, "../support/jobs/old-kernel.c")]);
+await execa("cc", ["-o", oldKernel, join(import.meta.dirname, "../support/old-kernel.c")]);
 await execa("ln", ["-s", mexec, join(place, "mexecd")]);
 const mounts = await execa("findmnt", ["-n", "-t", "cgroup2", "-o", "TARGET"], { lines: true });
 

@@ -179,7 +179,7 @@ before(async () => {
   await execa("cc", [
     "-o",
     join(place, "old-kernel"),
-    join(import.meta.dirname, "../../support/jobs/old-kernel.c"),
+    join(import.meta.dirname, "../../support/old-kernel.c"),
   ]);
   rack = await createRack({
     clients: userlands.map((each) => ({ name: each.name, address: `${addressOf(each)}/24` })),

@@ -20,7 +20,7 @@ export async function createLibvirtHost({ daemon }: { daemon: boolean }): Promis
   const directory = mkdtempSync("/var/tmp/provision-libvirt-");
   const holder = execa("unshare", [
     ..."--net --mount --pid --fork --kill-child --mount-proc".split(" "),
-    join(import.meta.dirname, "libvirt-host.sh"),
+    join(import.meta.dirname, "../libvirt-host.sh"),
     directory,
     daemon ? "with-daemon" : "without-daemon",
   ]);

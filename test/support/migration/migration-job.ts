@@ -11,7 +11,7 @@ export const jobUser = { uid: 60_000, gid: 60_000 };
 /** Compiles migration-job.c into `directory`, and returns the program. */
 export async function compileMigrationJob(directory: string): Promise<string> {
   const program = join(directory, "migration-job");
-  await execa("cc", ["-O2", "-static", "-o", program, join(import.meta.dirname, "migration-job.c")]);
+  await execa("cc", ["-O2", "-static", "-o", program, join(import.meta.dirname, "../migration-job.c")]);
   return program;
 }
 

@@ -33,7 +33,7 @@ EXPORT { Export_Id = 1; Path = "${exported}"; Protocols = 3; Access_Type = RW; S
   const serve =
     'mount -t tmpfs none /run && mkdir /run/rpcbind && rpcbind && exec ganesha.nfsd -F -f "$0" -L "$0.log" -p /run/pid';
   rack.spawn(rack.head, ["sh", "-c", serve, config], { stdio: "ignore" });
-  const source = join(import.meta.dirname, "nfs-mount.c");
+  const source = join(import.meta.dirname, "../nfs-mount.c");
   await execa("cc", ["-std=gnu2x", "-I/usr/include/fuse3", "-o", client, source, "-lfuse3", "-lnfs"]);
   const url = `nfs://${address}${exported}`;
   await until(

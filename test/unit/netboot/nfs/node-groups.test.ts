@@ -9,7 +9,7 @@ import { scaled } from "../../../support/general/time-limit.ts";
 test("a directory server that hangs blocks only a few of Ganesha's workers, and none for a system account", (t) => {
   const directory = temporaryDirectory(t);
   const [client, program] = [path.join(directory, "client.so"), path.join(directory, "workers")];
-  const source = path.join(import.meta.dirname, "../../../support/nfs/group-lookups.c");
+  const source = path.join(import.meta.dirname, "../../../support/group-lookups.c");
   const preloaded = path.join(templateDirectory("ganesha"), "node-groups.c");
   execFileSync("cc", ["-DDIRECTORY", "-shared", "-fPIC", "-o", client, source]);
   execFileSync("cc", ["-std=c11", "-pthread", "-rdynamic", "-o", program, source, preloaded, client, "-ldl"]);
