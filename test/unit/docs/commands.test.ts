@@ -50,6 +50,9 @@ function unknownArguments(args: readonly string[]): string[] {
       const ofMon = command.name() === "mon" && (!flag.startsWith("--") || monOptions.includes(flag));
       if (option === undefined && !ofMon && flag !== "-h" && flag !== "--help") unknown.push(flag);
       if (option?.required === true && value === undefined) queue.shift();
+    } else if (command.name() === "exec") {
+      // The arguments after the range belong to the node's command.
+      break;
     } else if (command.name() === "help") {
       if (isPlaceholder || helpTopics.has(arg)) break;
       return [...unknown, ...unknownArguments([arg, ...queue])];
