@@ -96,7 +96,10 @@ export function writeOutput(
     else replaceWith(path, create);
     return kept;
   } catch (error) {
-    throw new AppError("environment", `cannot write ${file}: ${messageOf(error)}`, { cause: error });
+    const lacksDirectory =
+      statusOf(dirname(file)) === undefined && (error as NodeJS.ErrnoException).code === "ENOENT";
+    const reason = lacksDirectory ? `the directory ${dirname(file)} does not exist` : messageOf(error);
+    throw new AppError("environment", `cannot write ${file}: ${reason}`, { cause: error });
   }
 }
 

@@ -119,3 +119,10 @@ test("no command replaces the head's files, an image or a pipe", async (t) => {
   assert.match(await failure("backup", "--force", write("slurm.conf", "")), /is an input/);
   assert.deepEqual(await nodeNames(), ["n1"]);
 });
+
+test("an output in a missing directory names that directory", async (t) => {
+  const { directory, write, failure } = offlineHead(t);
+  const output = join(directory, "site/cluster.yaml");
+  const message = await failure("import", write("rack.csv", table("n1")), "--output", output);
+  assert.match(message, /the directory \S+\/site does not exist/);
+});
