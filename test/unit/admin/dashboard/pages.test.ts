@@ -87,8 +87,10 @@ test("text from nodes and from the URL stays text on every page", async (t) => {
   ]) {
     const page = await admin.get(path);
     assert.ok(page.status < 500 && page.text.includes("&lt;x-evil&gt;"), `${path}: ${page.text}`);
+    // The random token can contain "NaN".
+    const markup = page.text.replace(/data-csrf="[^"]*"/, "");
     for (const unwanted of ["<x-evil", "\u202E", "\u001B", "NaN", "undefined", "[object"])
-      assert.ok(!page.text.includes(unwanted), `${path} contains ${JSON.stringify(unwanted)}`);
+      assert.ok(!markup.includes(unwanted), `${path} contains ${JSON.stringify(unwanted)}: ${markup}`);
   }
   assert.match((await admin.get("/nodes/n1")).text, /swap on disk ssd, 8\.0 GB/);
 });
