@@ -110,12 +110,14 @@ test("a request to upgrade to another protocol is served as plain HTTP", async (
   assert.equal((await response.toArray()).join(""), "plain");
 });
 
-test("changes that wait for a reboot are named, and plan does not count files among them", async (t) => {
+test("changes that wait for a reboot are named, and files and health checks are not among them", async (t) => {
   const { boot, set, run, write } = await updateScene(t);
   const node = await boot();
   await set("files./etc/motd.content=one");
   const file = write("cluster.yaml", (await run("export")).replace("content: one", "content: two"));
   assert.doesNotMatch(await run("plan", file), /reboot required/);
+  const check = await run("set-node", "n1", "--setting", "healthChecks.license.command=true");
+  assert.doesNotMatch(check, /reboot required/);
   await set(
     "interfaces.eth0.card=onboard",
     "interfaces.eth0.port=1",
