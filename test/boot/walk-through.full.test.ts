@@ -7,10 +7,10 @@ import { labKernelArguments } from "../../server/testbed/lab/kernel-arguments.ts
 import { pinnedNode } from "../../server/paths.ts";
 import { checkout } from "../support/lab/boot-lab.ts";
 import {
-  deliveryList,
   documentedCommands,
   firstWalkThrough,
   mpiWalkThrough,
+  tutorialMacs,
 } from "../support/installation/documented-commands.ts";
 import { treeChanges } from "../support/general/file-tree.ts";
 import { headAddress, HeadVm, siteAddress } from "../support/installation/head-vm.ts";
@@ -23,17 +23,12 @@ import { timeLimit } from "../support/general/time-limit.ts";
  */
 const images = await slurmStore();
 const limit = timeLimit(4800);
-const mac = "52:54:00:12:34:01";
-const serials = deliveryList
-  .split("\n")
-  .slice(1)
-  .map((row) => row.split(",")[1]);
 let vm: HeadVm;
 let cleanSystem: Record<string, string>;
 
 /** Logs, the state of other programs, and what the administrator's own commands change. */
 const notCompared =
-  /^\/(?:var\/log|var\/lib\/(?:dpkg|apt|nfs\/nfsdcld)|var\/cache\/apt|home\/ada|root\/(?:delivery|returns)\.csv|etc\/network\/interfaces\.d\/eth1|etc\/(?:passwd|g?shadow|group|sub[ug]id)-?)$/;
+  /^\/(?:var\/log|var\/lib\/(?:dpkg|apt|nfs\/nfsdcld)|var\/cache\/apt|home\/ada|etc\/network\/interfaces\.d\/eth1|etc\/(?:passwd|g?shadow|group|sub[ug]id)-?)$/;
 
 const head = (script: string): Promise<string> => vm.run(headAddress, script);
 const soon = (script: string): Promise<string> => vm.waitFor(headAddress, script);
@@ -44,7 +39,7 @@ before(async () => {
   const version = readlinkSync(join(images.store, "debian-13/current"));
   const { stdout: deb } = await execa(join(checkout, "scripts/package"), ["--fast", "--out", images.files]);
   const packages = `nfs-kernel-server ipxe libatomic1 libstdc++6 nftables
-    ifupdown adduser haproxy curl make`.split(/\s+/);
+    ifupdown adduser openssh-client haproxy curl make`.split(/\s+/);
   const files = [
     { path: "/root/dist/provision_1_amd64.deb", source: deb },
     { path: `/opt/debian-13/${version}`, source: join(images.store, "debian-13", version) },
@@ -52,6 +47,9 @@ before(async () => {
   const script = `ln -s ${version} /opt/debian-13/current; systemctl disable haproxy`;
   vm = await HeadVm.start(images.files, { packages, files, script }, { nodesOnEth1: true });
   await soon("systemctl is-system-running --wait");
+  // The reader has a key, and confirms the node's host key.
+  await head(`ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
+    printf 'StrictHostKeyChecking no\\nUserKnownHostsFile /dev/null\\n' >~/.ssh/config`);
   cleanSystem = await vm.describeFiles(notCompared);
 }, limit);
 
@@ -62,7 +60,6 @@ after(async () => {
 
 test("the documented commands lead from a bare head to a first job", limit, async () => {
   const commands = documentedCommands(firstWalkThrough);
-  assert.ok(commands.length <= 12, `${commands.length} commands`);
   assert.deepEqual(commands.splice(0, 2), ["scripts/setup", "scripts/package"]);
   let output = "";
   for (const command of commands) {
@@ -70,17 +67,14 @@ test("the documented commands lead from a bare head to a first job", limit, asyn
       await head("mkdir -p /var/lib/provision/images; cp -al /opt/debian-13 /var/lib/provision/images/");
       continue;
     }
-    if (command.startsWith("provision import ")) {
-      await soon("test -S /run/provision/agent.sock");
-      await head(`cat >delivery.csv <<'LIST'\n${deliveryList}\nLIST`);
-    }
-    if (command.startsWith("provision check-rack ")) {
+    if (command.startsWith("provision add-node ")) await soon("test -S /run/provision/agent.sock");
+    if (command === "provision list-nodes") {
       await powerOnNode();
-      const report = await head(`${command} || echo "status $?"; cat returns.csv`);
-      assert.match(
-        report,
-        new RegExp(`^n002 +${serials[1]} .*never appeared[^]*^status 1$[^]*${serials[1]}`, "m"),
-      );
+      assert.match(await head(command), /^n001 +up [^]*^n002 +new /m);
+      continue;
+    }
+    if (command.startsWith("ssh ")) {
+      assert.match(await soon(command), /^n001$[^]*^\/home +nfs/m);
       continue;
     }
     if (command.startsWith("su ")) {
@@ -89,8 +83,7 @@ test("the documented commands lead from a bare head to a first job", limit, asyn
       output = await head(`! ${command} 2>/tmp/skipped && grep -q 'n002: skipped' /tmp/skipped`);
       continue;
     }
-    const answers = command.startsWith("adduser") ? String.raw`printf 'pw\npw\n\n\n\n\n\ny\n' | ` : "";
-    output = await head(answers + command);
+    output = await head(command);
   }
   assert.match(output, /^-+\nn001\n-+\nn001$/);
 });
@@ -99,7 +92,7 @@ test("the documented commands lead from a bare head to a first job", limit, asyn
 async function powerOnNode(): Promise<void> {
   const emulation = labKernelArguments("tcg").map((argument) => `--kernel-argument ${argument}`);
   await head(`provision set-node all ${emulation.join(" ")}`);
-  await vm.bootNode(mac, serials[0]);
+  await vm.bootNode(tutorialMacs[0]);
   const api = "curl -s --unix-socket /run/provision/api.sock http://head/api/nodes";
   for (const phase of ["(root|up)", "up"]) await soon(`${api} | grep -E '"phase":"${phase}"'`);
 }

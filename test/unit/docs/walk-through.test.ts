@@ -8,11 +8,12 @@ import {
 import { pages } from "./markdown.ts";
 
 const first = documentedCommands(firstWalkThrough);
+const needed = first.filter((command) => !/^(?:provision (?:list-nodes|dashboard)|ssh )/.test(command));
 
-test("the tutorial leads from a bare head to a job in at most 12 commands", () => {
+test("the tutorial leads from a bare head to a job in at most 11 commands, and three to look around", () => {
   assert.equal(first[0], "scripts/setup");
   assert.match(first.at(-1) ?? "", /mexec/);
-  assert.ok(first.length <= 12, first.join("\n"));
+  assert.ok(needed.length <= 11 && first.length <= 14, first.join("\n"));
 });
 
 test("the README links to the tutorial, and no other page repeats its steps", () => {
@@ -25,7 +26,7 @@ test("the README links to the tutorial, and no other page repeats its steps", ()
 });
 
 test("the tutorial leads from a bare head to an MPI job with accounting in at most 15 commands", () => {
-  const setup = first.filter((command) => !/check-rack|mexec/.test(command));
+  const setup = needed.filter((command) => !command.includes("mexec"));
   const commands = [...setup, ...documentedCommands(mpiWalkThrough)];
   assert.match(commands.at(-1) ?? "", /sacct/);
   assert.ok(commands.length <= 15, `${commands.length} commands`);
