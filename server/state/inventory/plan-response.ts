@@ -181,7 +181,8 @@ export function touchedNodes(
 export function withLiveUpdates<Answer extends Pick<PlanResponse, "reboots">>(answer: Answer): Answer {
   const reboots = answer.reboots.flatMap((reboot) => {
     const because = reboot.because.filter(
-      (path) => !reboot.up || !/^settings\.(?:files|variables|healthChecks)\.|^templates\//.test(path),
+      (path) =>
+        !reboot.up || !/^settings\.(?:files|variables|healthChecks|timezone)\b|^templates\//.test(path),
     );
     return because.length === 0 ? [] : [{ ...reboot, because }];
   });

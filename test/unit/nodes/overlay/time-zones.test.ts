@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { timeZoneChecks } from "../../../../server/admin/doctor/time-zone-check.ts";
 import { LiveDirectory } from "../../../../server/state/inventory/live-directory.ts";
+import { withLiveUpdates } from "../../../../server/state/inventory/plan-response.ts";
 import type { ContributedFile } from "../../../../server/nodes/overlay/files/file-sources.ts";
 import { TimeZones } from "../../../../server/nodes/overlay/time-zones.ts";
 import { dnsNode } from "../../../support/network/dns-scene.ts";
@@ -111,4 +112,10 @@ test("doctor recommends the key only if the head is not on UTC", () => {
     counts.map(({ length }) => length),
     [1, 0, 0],
   );
+});
+
+test("with live updates, a change of the zone is no reason to reboot a running node", () => {
+  const booting = { node: "n2", up: false, because: ["settings.timezone"] };
+  const { reboots } = withLiveUpdates({ reboots: [{ ...booting, node: "n1", up: true }, booting] });
+  assert.deepEqual(reboots, [booting]);
 });
