@@ -65,7 +65,11 @@ test("a pattern reaches CI's files, and longer ones only if it matches nothing e
 });
 
 test("with --release, a pattern reaches every level", () => {
-  assert.deepEqual(longOnes("--release", "cabinet"), ["cabinet", "whole-cabinet.soak"]);
+  assert.deepEqual(longOnes("--release", "cabinet"), [
+    "manual-cabinet.full",
+    "cabinet",
+    "whole-cabinet.soak",
+  ]);
 });
 
 test("unknown subjects, conflicting levels and invalid factors are refused", () => {
