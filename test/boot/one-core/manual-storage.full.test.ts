@@ -39,6 +39,11 @@ test("storage.md shows the output of its commands", timeLimit(3000), async (t) =
       await limitRebuild(100);
       expectSuccess(await rack.lab("insert-disk", "n001", "disk2", "--blank"), ["insert-disk"]);
       await waitForArray("rebuilding");
+      // The rebuild starts before the node withdraws its refusal of the large disk.
+      await waitUntil(
+        "only the lost member is reported",
+        ({ storage }) => storage?.refusals.every(({ kind }) => kind === "members") === true,
+      );
       await waitUntil("n001 is healthy", ({ jobs }) => jobs.unhealthy === undefined);
     },
     async () => {
