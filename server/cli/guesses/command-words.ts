@@ -58,7 +58,7 @@ const headService =
   "# the head is the systemd service provision: use systemctl, or provision serve in a terminal";
 export const otherKernel = [
   "build-image IMAGE --package KERNEL-PACKAGE # replace the kernel of an image",
-  '# see "Use another kernel" in images.md in the manual',
+  '# see "Use a newer kernel" in images.md in the manual',
 ];
 const joinGroup = "set-node RANGE --add-group GROUP # add nodes to a group";
 const leaveGroup = "set-node RANGE --remove-group GROUP # take nodes out of a group";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { existsSync, globSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, globSync, readFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { test } from "node:test";
 import { type Page, pages, parsePage, root } from "./markdown.ts";
 
@@ -40,6 +40,19 @@ function missingPaths({ codeLines, spans }: Page): string[] {
     .filter((found) => !/\/[A-Z]{2,}(?:\/|$)/.test(found) && globSync(found, { cwd: root }).length === 0);
 }
 
+/** Returns the references in a source text, such as `docs/PAGE.md`, `PAGE.md#ANCHOR` or `"HEADING" in PAGE.md`, that lead nowhere. */
+function brokenReferences(source: string): string[] {
+  const reference = /(?:"([^"\n]+)" in )?(?<![\w/.-])([\w-][\w/-]*\.md)\b(?:#([\w-]+))?/g;
+  return [...source.matchAll(reference)]
+    .filter(([, heading, path, anchor]) => {
+      const target = pages.find(({ file }) => file === path || file === `docs/${path}`);
+      if (target === undefined) return true;
+      if (heading !== undefined) return !target.prose.includes(`# ${heading}\n`);
+      return anchor !== undefined && !anchorsOf(target).includes(anchor);
+    })
+    .map(([found]) => found);
+}
+
 test("the checks find broken links, anchors and paths", () => {
   const text = `# A \`title\`: here
 
@@ -51,6 +64,21 @@ test("the checks find broken links, anchors and paths", () => {
   const page = parsePage("docs/example.md", text);
   assert.deepEqual(brokenLinks(page), ["#other", "absent.md", "limits.md#absent"]);
   assert.deepEqual(missingPaths(page), ["scripts/absent", "server/absent.ts"]);
+});
+
+test("the check finds broken references in source text", () => {
+  const sound = ["docs/limits.md", "limits.md#dhcp", '"DHCP" in limits.md', "CONTRIBUTING.md"];
+  const broken = ["docs/absent.md", "limits.md#absent", '"Absent" in docs/limits.md'];
+  assert.deepEqual(brokenReferences([...sound, ...broken].join(", ")), broken);
+});
+
+test("every page, anchor and heading that a message, help text or comment names exists", () => {
+  const folders = "agent,common,examples,images,packaging,scripts,server,templates,vagrant";
+  const broken = globSync(`{${folders}}/**`, { cwd: root, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => resolve(root, parentPath, name))
+    .flatMap((file) => brokenReferences(readFileSync(file, "utf8")).map((found) => `${file}: ${found}`));
+  assert.deepEqual(broken, []);
 });
 
 test("every relative link and anchor exists", () => {
