@@ -47,7 +47,7 @@ export const reasons = {
   ignoredHost: irrelevant("the old server refuses this machine, so it is not imported"),
   bmc: lost("is not imported; set what the BMC needs, such as bmc.driver, under settings.bmc"),
   bmcPassword: lost("BMC passwords are imported only on request", "secrets"),
-  comment: lost("Provision has no comment field"),
+  comment: lost("is not imported; to keep it, set the node's note"),
   circuit: lost(
     "a switch port also needs the relay's remote ID or address; set the node's relayPort to REMOTE/CIRCUIT",
   ),

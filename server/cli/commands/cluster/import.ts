@@ -185,7 +185,8 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   if (json) run.json({ cluster, leftOut: notes, inputs, tables, counts, kept });
   else {
     if (output === undefined && !isRefused) run.terminal.out(cluster.replace(/\n$/, ""));
-    if (isWritten) print([`wrote ${output}; next: provision plan ${output}`]);
+    // Without --merge, the plan would remove every node that the file does not list.
+    if (isWritten) print([`wrote ${output}; next: provision plan ${output} --merge`]);
     if (isRefused) print(["--strict: no cluster file was written, because something was lost"]);
     print(countLines(counts));
   }

@@ -85,6 +85,6 @@ export const filesystem = thing({
   mode: optional(octal, "The permissions of the top directory in octal, such as `1777`. Not for swap."),
   scratch: optional(
     flag,
-    "Marks the contents as disposable: at any boot, Provision recreates the file system if it is damaged, and its array if that has lost too many disks. It does so only on disks that it owns. Default: `false`.",
+    "Marks the contents as disposable: at a boot, or when the disks change while it is not mounted, Provision recreates the file system if it is damaged, and its array if that has lost too many disks. It does so only on disks that it owns. Default: `false`.",
   ),
 });
