@@ -45,8 +45,11 @@ test("in proxy mode, the overlay and NFS go to the address that the other server
 
   await dhcp(" -V PXEClient:Arch:00000:UNDI:002001");
   await run(node, "ip address add 10.77.0.120/24 dev eth0");
-  const script = await run(node, `curl -s http://10.77.0.1:8080/${path}`);
-  const overlay = /http\S+\/overlay/.exec(script)?.[0] ?? assert.fail(script);
+  // The head may read this request before the DHCP broadcast with the address. A loader then tries again, and so does the test.
+  const overlay = await eventually("the head accepts the node's address", 30, async () => {
+    const script = await run(node, `curl -s http://10.77.0.1:8080/${path}`);
+    return /http\S+\/overlay/.exec(script)?.[0];
+  });
   for (const server of ["http://10.77.0.1:8080", "tftp://10.77.0.1"])
     assert.match(
       await run(other, `curl -s ${server}/${path}`),
