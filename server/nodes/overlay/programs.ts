@@ -4,7 +4,7 @@ import { AppError } from "../../base/lib/errors.ts";
 import { type Bundles, bundlePrograms, type NodePrograms } from "../../state/host/agent-bundle.ts";
 import { nativeProgram } from "./files/native-program.ts";
 
-/** What runs on nodes, and on the head. `native`: the file of mexec here; `error`: why there is none. */
+/** These programs run on nodes and on the head. `native` is the path of the head's mexec, and `error` is the reason if it is missing. */
 export type Programs = NodePrograms & Bundles & { native?: string; error?: string };
 
 /** Bundles the agent and compiles mexec. */

@@ -130,7 +130,7 @@ export class TrialRenderings {
     }
     const input = this.#inputs.of(node, directory, withoutSecrets(node, noPrograms));
     try {
-      // Of the nodes that share their settings, only the administrator's templates can fail for one and not for another.
+      // Only the administrator's templates can fail for one node and work for another with the same settings.
       if (sound.has(kind)) renderOwnTemplates(settings, nodeView(input, []), ownTemplates);
       else overlayFiles(templates, ownTemplates === undefined ? input : { ...input, ownTemplates }, common);
       sound.add(kind);

@@ -17,7 +17,7 @@ export type FileContent = {
 /** The size of one read from the disk. */
 const readBytes = 1024 * 1024;
 
-/** For a smaller file, one write by Node costs no more than sending by the kernel. */
+/** Node sends smaller files itself, because one write costs no more than sending by the kernel. */
 const leastKernelBytes = 256 * 1024;
 
 /** Allocates the memory for a file. With `byKernel`, a large file gets a memory file if the system supports that. */

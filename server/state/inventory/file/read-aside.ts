@@ -8,7 +8,7 @@ import { workerEntryPoints } from "../../../paths.ts";
 import type { ReadDescription } from "../former.ts";
 import { throwIfInvalid } from "./read-cluster.ts";
 
-/** What the thread is given; `found`: errors of the description, whose places in the text are wanted. */
+/** The thread gets this input. `found` has the description's errors, whose locations in the text it must find. */
 export type ReadRequest = {
   text: string;
   file: string;
