@@ -67,7 +67,7 @@ async function untilMexec(name: string, expected: RegExp): Promise<void> {
 }
 
 before(async () => {
-  cluster = await FrontendRack.start(3, { liveUpdates: true });
+  cluster = await FrontendRack.start(3);
   mkdirSync(join(cluster.directory, "image"));
   writeTree(join(cluster.directory, "image"), imageFiles);
   for (const name of names) {

@@ -26,7 +26,7 @@ async function secretsOf(head: PairMachine) {
 }
 
 test("a standby that takes over finishes the rotations with the secrets that the other head has announced", async (t) => {
-  const { rack, heads, ready } = await createHeadPair(t, { nfsBackend: "none", liveUpdates: true });
+  const { rack, heads, ready } = await createHeadPair(t, { nfsBackend: "none" });
   for (const { member } of heads) writeSyntheticImage(join(member.directory, "images"), "debian-13", 4096);
   const { active, standby } = await ready();
   const host = rack.client("client");

@@ -151,7 +151,6 @@ before(async () => {
   head = createHeadProcess(rack, place, {
     headAgent: true,
     rootJobs: true,
-    liveUpdates: true,
     nfsBackend: "none",
   });
   writeSyntheticImage(at("images"), "debian-13", 4096);

@@ -36,7 +36,7 @@ let head: HeadProcess;
 
 before(async () => {
   rack = await createRack({ clients: nodes.map((name, at) => ({ name, address: `10.77.0.1${at + 1}/24` })) });
-  head = createHeadProcess(rack, directory, { nfsBackend: "none", liveUpdates: true });
+  head = createHeadProcess(rack, directory, { nfsBackend: "none" });
   writeSyntheticImage(join(directory, "images"), "debian-13", 4096, { tls: true });
   writeSyntheticImage(join(directory, "images"), "old", 4096);
   writeTree(join(directory, "images/debian-13/current/rootfs"), imageFiles);

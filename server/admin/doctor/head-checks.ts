@@ -77,9 +77,10 @@ export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
 }
 
 /** The check has no `hint`, because each warning names its line and its remedy. */
-function configurationCheck({ file, warnings = [] }: Config): Check {
-  if (warnings.length === 0) return ok("configuration", file);
-  return { name: "configuration", state: "warn", message: warnings.map(formatError).join("\n") };
+function configurationCheck({ file, warnings = [], formerKeys = [] }: Config): Check {
+  const remarks = [...warnings, ...formerKeys];
+  if (remarks.length === 0) return ok("configuration", file);
+  return { name: "configuration", state: "warn", message: remarks.map(formatError).join("\n") };
 }
 
 function interfaceCheck(config: Config, { network }: HeadFacts): Check {

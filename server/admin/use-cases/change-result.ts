@@ -10,7 +10,7 @@ import type { ChangeResult } from "../../state/model/responses/changes.ts";
 import { hiddenPathsOf, privatePathsOf } from "../../state/model/settings/secret-files.ts";
 import type { Author } from "../../state/store/history-store.ts";
 
-export type ChangeDeps = { inventory: Inventory; config?: { liveUpdates?: boolean | undefined } };
+export type ChangeDeps = { inventory: Inventory };
 
 type Options = { directory: Directory; dryRun: boolean; author: Author; warnings?: readonly string[] };
 
@@ -19,7 +19,7 @@ type Options = { directory: Directory; dryRun: boolean; author: Author; warnings
  * The description comes first, because it compares with the stored inventory and the history records its lines.
  */
 export async function describeAndCommit(
-  { inventory, config }: ChangeDeps,
+  { inventory }: ChangeDeps,
   change: Change,
   { directory, dryRun, author, warnings = [] }: Options,
 ): Promise<Omit<ChangeResult, "changed" | "unchanged" | "failed">> {
@@ -27,7 +27,7 @@ export async function describeAndCommit(
   const changes = [...differences.groups, ...differences.nodes, ...(differences.services ?? [])];
   const hasEffect = !changes.every(isEmptyDiff);
   const allEffects = await inSlices(effectsOf(hasEffect ? change : noChange, directory, inventory.isUp));
-  const effects = config?.liveUpdates === true ? withLiveUpdates(allEffects) : allEffects;
+  const effects = withLiveUpdates(allEffects);
   // Only a dry run shows the content of files, so that it does not end up in the log of a script that stores them.
   const showsFiles = dryRun && changes.some(({ values }) => values.some(isFileContent));
   const lines = await inSlices(

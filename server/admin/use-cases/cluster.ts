@@ -23,7 +23,6 @@ import { localBootWarnings } from "../../state/inventory/validate/local-boot.ts"
 import { sizeErrors } from "../../state/inventory/validate/size.ts";
 import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { ineffectiveFiles } from "../../state/inventory/validate/ineffective-files.ts";
-import type { Config } from "../../state/config/config.ts";
 import { AppError, formatError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
 import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
 import { type Caller, hasRole } from "../../state/model/access.ts";
@@ -52,7 +51,6 @@ type Deps = {
   history: HistoryStore;
   frontend: Pick<Frontend, "check" | "list" | "sync">;
   sitePlanner: SitePlanner;
-  config?: Config;
 };
 
 type Plan = { target: Target; answer: PlanResponse; proposal: Proposal };
@@ -100,18 +98,16 @@ export function clusterFile({
 export class ClusterUseCases {
   readonly #inventory: Inventory;
   readonly #history: HistoryStore;
-  readonly #liveUpdates: boolean;
   readonly #frontend: Deps["frontend"];
   readonly #site: SitePlanner;
   /** The latest plan, until the inventory changes. */
   #cached: Plan | undefined;
 
-  constructor({ inventory, history, frontend, sitePlanner, config }: Deps) {
+  constructor({ inventory, history, frontend, sitePlanner }: Deps) {
     this.#site = sitePlanner;
     this.#frontend = frontend;
     this.#inventory = inventory;
     this.#history = history;
-    this.#liveUpdates = config?.liveUpdates ?? false;
     inventory.onCommit(() => {
       this.#cached = undefined;
     });
@@ -303,7 +299,7 @@ export class ClusterUseCases {
     const privateFiles = (await inSlices(privatePathsOf(owners))).union(new Set(suspects));
     if (privateFiles.size > 0) answer.privateFiles = [...privateFiles];
     await this.#inventory.checkServers(target);
-    const shown = this.#liveUpdates ? withLiveUpdates(answer) : answer;
+    const shown = withLiveUpdates(answer);
     const plan = { target, proposal, answer: await this.#site.complete(shown, target, proposal, review) };
     // Ports and certificates can change without a change to the inventory, so they are checked again.
     // Which files are skipped or overridden depends on the head and on the request.

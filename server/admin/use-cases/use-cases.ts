@@ -101,7 +101,7 @@ export function createUseCases(deps: UseCaseDeps) {
     nodes,
     groups,
     sitePlanner,
-    cluster: new ClusterUseCases({ config, inventory, history, frontend, sitePlanner }),
+    cluster: new ClusterUseCases({ inventory, history, frontend, sitePlanner }),
     queries: new InventoryQueryUseCases(deps),
     selection: new SelectionUseCases(deps, problems),
     diagnose,

@@ -141,7 +141,7 @@ export const commandWords = byWord([
   ["cp copy scp xdcp pscp prsync nodersync sbcast push upload", putFile],
   [
     "updatenode nodeapply sync refresh",
-    "# nodes get changes at their next boot, and changed files at once if liveUpdates is on",
+    "# nodes get changes at their next boot, and changed files at once",
     "reboot",
   ],
   ["kernelarg cmdline", "set-node RANGE --add-kernel-argument ARGUMENT"],

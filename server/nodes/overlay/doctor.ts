@@ -4,14 +4,13 @@ import { type Check, warn } from "../../state/model/check.ts";
 import type { NodeFile, Settings } from "../../state/model/settings/settings.ts";
 import { isSshdDropIn, sshdConfigFile, sshdOptionOf } from "../../state/model/settings/sshd.ts";
 
-type Facts = { config: Pick<Config, "authorizedKeys" | "file" | "liveUpdates">; hasRootKeyFiles?: boolean };
+type Facts = { config: Pick<Config, "authorizedKeys" | "file">; hasRootKeyFiles?: boolean };
 
 /** Warns if the head gives no node a key for root. `hasRootKeyFiles` is absent if the inventory could not be asked. */
 export function rootLoginChecks({ config, hasRootKeyFiles }: Facts): Check[] {
   if (config.authorizedKeys.length > 0 || hasRootKeyFiles !== false) return [];
   const message = "nobody can log in to the nodes as root: they get no SSH key, and have no password";
-  const afterwards = config.liveUpdates ? "" : ", then restart the head and reboot the nodes";
-  const hint = `add your public key, such as the line in ~/.ssh/id_ed25519.pub, to authorizedKeys in ${config.file}${afterwards}`;
+  const hint = `add your public key, such as the line in ~/.ssh/id_ed25519.pub, to authorizedKeys in ${config.file}`;
   return [warn("root login", message, hint)];
 }
 

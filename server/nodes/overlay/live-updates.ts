@@ -110,17 +110,16 @@ export class LiveUpdates {
     const tracked = this.#nodes.get(node.id) ?? { report, wanted: this.#wantedCache() };
     tracked.report = report;
     this.#nodes.set(node.id, tracked);
-    if (report === undefined || !this.#deps.config.liveUpdates) return undefined;
+    if (report === undefined) return undefined;
     const value = tracked.wanted(node);
     const wanted =
       this.#settled.get(value) ?? Promise.race([value, sleep(renderWaitMs, undefined, { ref: false })]);
     return (await wanted)?.version;
   }
 
-  /** Returns a node's live files. @throws if live updates are off or the overlay cannot be rendered */
+  /** Returns a node's live files. @throws if the overlay cannot be rendered */
   async update(node: ClusterNode): Promise<Update> {
-    const { config, directory } = this.#deps;
-    if (!config.liveUpdates) throw new Error("live updates are turned off");
+    const { directory } = this.#deps;
     const wanted = await this.#nodes.get(node.id)?.wanted(node);
     const pending = this.#pending.take(node.id);
     if (pending !== undefined && pending.manifest.version === wanted?.version) return pending;
@@ -137,7 +136,6 @@ export class LiveUpdates {
 
   /** Returns undefined for a node that is not tracked. */
   async stateOf(node: ClusterNode, plan: BootPlan): Promise<NodeUpdates | undefined> {
-    const { config } = this.#deps;
     const tracked = this.#nodes.get(node.id);
     if (tracked === undefined || !this.tracks(node)) return undefined;
     const { report } = tracked;
@@ -148,10 +146,7 @@ export class LiveUpdates {
     const changed = Object.keys({ ...report.boot, ...digests })
       .filter((subject) => report.boot[subject] !== digests[subject])
       .sort();
-    const differs = version !== report.version;
-    return config.liveUpdates
-      ? { behind: differs, rebootFor: changed, errors }
-      : { behind: false, rebootFor: differs ? [...changed, "files"] : changed, errors };
+    return { behind: version !== report.version, rebootFor: changed, errors };
   }
 
   /** Returns the secret files that a node should have, and whether it has all its files. Undefined if either is unknown. */
@@ -202,14 +197,14 @@ export class LiveUpdates {
     const update = this.#updateOf(files, keep);
     const { version } = update.manifest;
     const installed = this.#nodes.get(node.id)?.report?.version ?? version;
-    if (installed !== version && this.#deps.config.liveUpdates) this.#pending.keep(node.id, update);
+    if (installed !== version) this.#pending.keep(node.id, update);
     const secrets = secretFilesIn(update.manifest.files);
     return { wanted: { version, boot: bootFileDigests(files), secrets, errors }, dependencies };
   }
 
   #updateOf(files: readonly OverlayFile[], keep: readonly string[]): Update {
     const update = updateOf(files, keep);
-    if (this.#deps.config.liveUpdates) this.versions.keep(update, files);
+    this.versions.keep(update, files);
     return update;
   }
 

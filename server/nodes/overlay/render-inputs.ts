@@ -33,7 +33,7 @@ export class RenderInputs {
   refresh(isUrgent = false): void {
     if (!isUrgent && performance.now() - this.#checkedAtMs < checkIntervalMs) return;
     this.#checkedAtMs = performance.now();
-    if (this.#config.liveUpdates) this.#checkConfig();
+    this.#checkConfig();
     if ([...this.#used].some(([name, state]) => this.#stateOf(name) !== state)) this.#invalidate();
   }
 

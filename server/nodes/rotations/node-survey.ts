@@ -2,7 +2,6 @@ import type { NodeReport } from "../../../common/contract.ts";
 import type { Clock } from "../../base/lib/clock.ts";
 import { pacer } from "../../base/lib/steps.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
-import type { Config } from "../../state/config/config.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { stepIndex } from "../../state/model/phase.ts";
@@ -12,7 +11,6 @@ import type { LiveUpdates } from "../overlay/live-updates.ts";
 import type { Registry } from "../trust/registry.ts";
 
 export type SurveyDeps = {
-  config: Config;
   directory: Directory;
   tracker: Tracker;
   registry: Registry;
@@ -32,7 +30,6 @@ const causes = {
     reason: "reboot-needed",
     message: "the agent is from an earlier release and cannot take the secret; a reboot is needed",
   },
-  noLiveUpdates: { reason: "reboot-needed", message: "live updates are turned off; a reboot is needed" },
   unconfirmed: {
     reason: "unconfirmed",
     message: "the agent is from an earlier release; it takes the key, but does not confirm that",
@@ -107,7 +104,6 @@ export class NodeSurvey {
   #problemOf(secret: RotatedSecret, { secrets, updates }: NodeReport, isTarget: boolean): Cause | undefined {
     if (secret === "gossip-key") return secrets === undefined ? causes.unconfirmed : undefined;
     if (secret === "authority") return secrets === undefined ? causes.earlierAgent : undefined;
-    if (!this.#deps.config.liveUpdates) return causes.noLiveUpdates;
     // An earlier agent installs a host key like any other file, but would leave Dropbear with the old one.
     return updates === undefined || (isTarget && secrets === undefined) ? causes.earlierAgent : undefined;
   }

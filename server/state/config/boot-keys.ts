@@ -60,7 +60,7 @@ export const bootKeys = {
   ),
   authorizedKeys: described(
     authorizedKeys.default([]),
-    "The OpenSSH public keys that can log in as root on every node. With liveUpdates, a change needs no restart.",
+    "The OpenSSH public keys that can log in as root on every node. A change needs no restart.",
   ),
   kernelArguments: described(
     z.array(kernelArgument).register(listSyntax, kernelArgumentSyntax).default([]),

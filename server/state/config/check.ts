@@ -84,8 +84,7 @@ export function checkConfig(
     leaseSeconds: _seconds,
     ...rest
   } = result.data;
-  const { liveUpdates = rest.accounts.enabled } = rest;
-  return { value: withServerDefaults({ ...rest, liveUpdates, networks: networksOf(result.data) }) };
+  return { value: withServerDefaults({ ...rest, networks: networksOf(result.data) }) };
 }
 
 function issuesOf(issue: z.core.$ZodIssue, input: unknown): ValidationError[] {

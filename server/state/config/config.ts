@@ -15,7 +15,7 @@ type NetworkKey = "networks" | "pool" | "router" | "dns" | "cache" | "leaseSecon
  * The head's validated, immutable configuration, as returned by `loadConfig`. `networks`, `options` and `ipv6` already direct clients
  * to the `networkServices` that are on.
  */
-export type Config = Omit<ConfigKeys, NetworkKey | "version" | "liveUpdates"> & {
+export type Config = Omit<ConfigKeys, NetworkKey | "version"> & {
   /** The file it came from. */
   file: string;
   /** Set if the file has errors and this is only its valid part. No head runs with it. */
@@ -26,9 +26,10 @@ export type Config = Omit<ConfigKeys, NetworkKey | "version" | "liveUpdates"> & 
   isolation?: Isolation;
   /** Mistakes in the file that an earlier release accepted, and that therefore do not stop the head. */
   warnings?: readonly ValidationError[];
+  /** Keys of the file that have been removed or renamed. Only `doctor` mentions them, because they do no harm. */
+  formerKeys?: readonly ValidationError[];
   /** Every network that is served. The first is that of `subnet`, and no two overlap. */
   networks: readonly [Network, ...Network[]];
-  liveUpdates: boolean;
 };
 
 export type ManagementNetwork = NonNullable<Config["management"]>;

@@ -6,6 +6,7 @@ import { authorizedKeyError } from "../../base/lib/ssh-keys.ts";
 import { parseConfigYaml } from "./syntax.ts";
 import { checkConfig } from "./check.ts";
 import type { Config } from "./config.ts";
+import { migrateConfig } from "./migrations.ts";
 import { salvageConfig } from "./salvage.ts";
 import { configVersion } from "./schema.ts";
 import { witnessDirectoryIn, witnessError } from "./witness.ts";
@@ -88,26 +89,29 @@ export function parseConfig(text: string, file: string): Config {
   const { version } = value as { version?: unknown };
   if (typeof version === "number" && version > configVersion)
     throw newerFormatError(file, `version ${version}`);
-  const checked = checkConfig(value);
+  const migrated = migrateConfig(value);
+  const checked = checkConfig(migrated.value);
+  const withSource = (error: ValidationError): ValidationError => ({
+    source: `${file}:${positionOf(error.path).line}`,
+    ...error,
+  });
   if ("value" in checked) {
     const keys = checked.value.authorizedKeys.flatMap((key, index) => {
       const [path, message] = [["authorizedKeys", String(index)], authorizedKeyError(key)];
-      return message === undefined ? [] : [{ source: `${file}:${positionOf(path).line}`, path, message }];
+      return message === undefined ? [] : [withSource({ path, message })];
     });
     const warnings = [...unclear, ...keys];
-    return Object.freeze(
-      withIsolation({ ...checked.value, file, ...(warnings.length === 0 ? {} : { warnings }) }, text),
-    );
+    const formerKeys = migrated.notes.map(withSource);
+    const remarks = {
+      ...(warnings.length > 0 && { warnings }),
+      ...(formerKeys.length > 0 && { formerKeys }),
+    };
+    return Object.freeze(withIsolation({ ...checked.value, file, ...remarks }, text));
   }
-  const placed = checked.issues.map((issue) => ({
-    ...positionOf(issue.path),
-    ...issue,
-  }));
-  placed.sort((left, right) => left.offset - right.offset);
-  throw invalid(
-    file,
-    placed.map(({ line, path, message }) => ({ source: `${file}:${line}`, path, message })),
+  const inOrder = checked.issues.toSorted(
+    (left, right) => positionOf(left.path).offset - positionOf(right.path).offset,
   );
+  throw invalid(file, inOrder.map(withSource));
 }
 
 function invalid(file: string, errors: readonly ValidationError[]): AppError {

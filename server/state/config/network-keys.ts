@@ -65,7 +65,6 @@ const rackCache = parsed(parseRackCache, "an HTTP URL with an IPv4 address, such
 export const furtherNetwork = z.strictObject({
   subnet: described(subnet.clone(), "The subnet in CIDR notation. Subnets must not overlap."),
   sharedNetwork: optional(segmentName, "The name of the subnet's L2 segment."),
-  wire: optional(segmentName, "An alias of `sharedNetwork`."),
   pool: optional(pool, "The address ranges for unknown machines. Without a pool, only nodes get addresses."),
   router: optional(ipv4, "The default gateway in this subnet."),
   dns: optional(z.array(ipv4), "Overrides `dns` in this subnet."),
@@ -194,8 +193,7 @@ export const networkKeys = {
   networks: described(
     z.array(furtherNetwork).default([]),
     "Additional subnets, behind DHCP relays or on the local segment. Each needs a subnet and may have its own pool, router and DHCP options. dns, domain and leaseSeconds default to the global values.\n" +
-      "Subnets with the same `sharedNetwork` are on one L2 segment. The local segment is named after the interface (e.g. eth1). A subnet without `sharedNetwork` is on a segment of its own, behind a relay.\n" +
-      "`wire` is accepted as an alias of `sharedNetwork`.",
+      "Subnets with the same `sharedNetwork` are on one L2 segment. The local segment is named after the interface (e.g. eth1). A subnet without `sharedNetwork` is on a segment of its own, behind a relay.",
     [{ subnet: "10.0.2.0/24", pool: "10.0.2.200-10.0.2.250", router: "10.0.2.1", sharedNetwork: "rack2" }],
   ),
   management: optional(

@@ -41,7 +41,7 @@ export function networksOf(fields: NetworkFields): readonly [Network, ...Network
     return [
       {
         subnet: network.subnet,
-        wire: network.sharedNetwork ?? network.wire ?? formatSubnet(network.subnet),
+        wire: network.sharedNetwork ?? formatSubnet(network.subnet),
         pools: network.pool ?? [],
         ...(network.router === undefined ? {} : { router: network.router }),
         dns: network.dns ?? dns,
@@ -59,16 +59,8 @@ export function networksOf(fields: NetworkFields): readonly [Network, ...Network
 export function* networkClashes(fields: Partial<NetworkFields>): Generator<ValidationError> {
   const { address, networks = [], management, ...own } = fields;
   yield* clashesWithin([], { ...own, ...(address === undefined ? {} : { address }) });
-  for (const [index, network] of networks.entries()) {
+  for (const [index, network] of networks.entries())
     yield* clashesWithin(["networks", String(index)], network);
-    const { sharedNetwork, wire } = network;
-    if (sharedNetwork !== undefined && wire !== undefined && sharedNetwork !== wire) {
-      yield {
-        path: ["networks", String(index), "wire"],
-        message: `is an alias of sharedNetwork, but the values differ ("${wire}" and "${sharedNetwork}"); keep only sharedNetwork`,
-      };
-    }
-  }
   if (management !== undefined) {
     yield* clashesWithin(["management"], management);
     if (management.interface === own.interface)

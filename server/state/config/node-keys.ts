@@ -72,11 +72,6 @@ export const nodeKeys = {
       "How often to query account sources such as LDAP. Changes to /etc/passwd are noticed immediately.",
     ),
   }),
-  liveUpdates: optional(
-    flag,
-    "Whether running nodes receive changes to accounts, host names, SSH keys and the `files` setting within seconds. If false, these changes wait for a reboot. If unset, it has the value of accounts.enabled.",
-    true,
-  ),
   timezone: optional(
     z.string(`expected ${timeZoneForm}`).regex(timeZonePattern, `expected ${timeZoneForm}`),
     "The time zone of nodes without the setting `timezone`: `head` for that of this machine, or a name such as Europe/Vienna. If unset, nodes keep that of their image, which is usually UTC. `provision init` writes `head`.",

@@ -3,6 +3,7 @@ import { parseConfigYaml } from "./syntax.ts";
 import { nearestName } from "../model/nearest-name.ts";
 import { checkConfig } from "./check.ts";
 import type { Config } from "./config.ts";
+import { migrateConfig } from "./migrations.ts";
 
 /** Keys that select the cluster. With a default in place of one, a command could change another cluster. */
 const vitalKeys = ["version", "stateDirectory", "socket"];
@@ -19,7 +20,7 @@ export function salvageConfig(text: string): Omit<Config, "file"> | undefined {
   given.delete("sharedDirectory");
   // Replacing one key can expose a conflict with another.
   for (let round = 0; round < 5; round += 1) {
-    const checked = checkConfig(Object.fromEntries(given), { needsPool: false });
+    const checked = checkConfig(migrateConfig(Object.fromEntries(given)).value, { needsPool: false });
     if ("value" in checked) return checked.value;
     const keys = new Set(checked.issues.map(({ path }) => path[0] ?? ""));
     if ([...keys].some((key) => nearestName(key, vitalKeys) !== undefined)) return undefined;

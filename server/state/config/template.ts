@@ -14,7 +14,7 @@ const plainKeys = [
   ...(["networkServices", "unknownMachines", "image", "imageStore", "stateDirectory", "socket"] as const),
   ...(["sharedDirectory", "slurmDirectory", "exports", "loader", "loaderDirectory"] as const),
   ...(["raspberryPiDirectory", "authorizedKeys", "kernelArguments", "templates"] as const),
-  ...(["liveUpdates", "timezone", "locale", "requireTls"] as const),
+  ...(["timezone", "locale", "requireTls"] as const),
   ...(["management", "switches", "smallInitrds", "nicNumbering", "testCluster"] as const),
 ];
 
@@ -35,7 +35,6 @@ export type ConfigValues = Immutable<
 /** `init`, the lab and Vagrant start from these values. docs/test-clusters.md lists where a test cluster differs. */
 export const newHeadValues = {
   accounts: true,
-  liveUpdates: true,
   requireTls: true,
   timezone: "head",
   locale: "head",

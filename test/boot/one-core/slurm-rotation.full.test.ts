@@ -11,7 +11,7 @@ import { startSlurmRack } from "../../support/slurm/slurm-rack.ts";
 import { until } from "../../support/general/until.ts";
 
 // The real slurmctld and its munged run on the head. n1 runs the real slurmd, with a munged of its own.
-const rack = await startSlurmRack({ liveUpdates: true });
+const rack = await startSlurmRack();
 const { directory, provision, slurm, shows, write } = rack;
 const at = (name: string): string => join(directory, name);
 const rotation = (): Promise<RotationResponse> => readFromHead(at("api.sock"), "/api/v1/rotations/munge-key");

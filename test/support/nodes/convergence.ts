@@ -282,7 +282,6 @@ export async function openSite(t: TestContext, options: SiteOptions) {
     stateDirectory: join(directory, "state"),
     imageStore: join(directory, "images"),
     sharedDirectory: join(directory, "shared"),
-    liveUpdates: true,
   };
   writeFileSync(configFile, JSON.stringify(settings));
   writeSyntheticImage(settings.imageStore, "debian-13", 4096);

@@ -93,7 +93,7 @@ test("the spellings that Provision accepts are accepted", () => {
     );
   for (const text of [
     'ports: {http: "81"}\nnfs:',
-    "liveUpdates: off\ndns: 1.1.1.1, 8.8.8.8",
+    "smallInitrds: off\ndns: 1.1.1.1, 8.8.8.8",
     "exports:\n  /home:",
   ]) {
     parseConfig(head + text, "provision.yaml");

@@ -7,7 +7,7 @@ import { groupFlags, type GroupOptions, saveGroup } from "./group-flags.ts";
 
 const text: CommandText = {
   summary: "change a group",
-  description: `Changes the values that a group passes on to its nodes. Running nodes receive changed files within seconds if liveUpdates is on, and apply the other values at their next boot. Values that you do not specify stay unchanged.`,
+  description: `Changes the values that a group passes on to its nodes. Running nodes receive changed files within seconds, and apply the other values at their next boot. Values that you do not specify stay unchanged.`,
   examples: [
     ["provision set-group compute --image debian-13@20261122-3f9a1c04", "pin the group to one image version"],
     [

@@ -18,7 +18,7 @@ import { withMacFiles } from "./mac-files.ts";
 
 const text: CommandText = {
   summary: "change nodes",
-  description: `Changes the nodes in a range. A running head serves the new values immediately. A node that is up receives changed files within seconds if liveUpdates is on. It gets DHCP options when it renews its lease. It keeps its name, its address and its other values until it reboots, and no other node gets that address meanwhile.
+  description: `Changes the nodes in a range. A running head serves the new values immediately. A node that is up receives changed files within seconds. It gets DHCP options when it renews its lease. It keeps its name, its address and its other values until it reboots, and no other node gets that address meanwhile.
 
 Each option replaces the whole previous value, except --setting, --unset and those that begin with --add or --remove. Values that you do not specify stay unchanged. Lists and FIRST+ work as in add-node.`,
   examples: [

@@ -140,14 +140,3 @@ test("an agent without live updates is shown as needing a reboot", async (t) => 
   );
   assert.match(await run("list-nodes"), /n1 .*reboot needed \(agent\)/);
 });
-
-test("a configuration without the new keys changes no running node", async (t) => {
-  const { boot, set } = await updateScene(t, "");
-  const node = await boot();
-  assert.equal(node.read("/etc/ssh/shosts.equiv"), undefined);
-  await set("files./etc/new.content=x");
-  await node.sync();
-  assert.equal(node.read("/etc/new"), undefined);
-  assert.deepEqual(await node.state(), { behind: false, rebootFor: ["files"], errors: [] });
-  await assert.rejects(downloadUpdate(node.access, nothing));
-});

@@ -18,7 +18,7 @@ import { temporaryDirectory } from "../../../support/general/temporary.ts";
 const load = { average: [0, 0, 0], runnable: 0, memoryAvailableBytes: 1, cpuBusy: 0 } as const;
 
 /** A head with the nodes n1 and n2 in the group `compute`, which serves updates on loopback. */
-export async function updateScene(t: TestContext, config = "liveUpdates: true\n") {
+export async function updateScene(t: TestContext, config = "") {
   const head = await serveHead(t, config);
   const { core } = head;
   // Compiling the node's programs takes seconds, and they do not run here.

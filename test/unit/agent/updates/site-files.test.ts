@@ -10,7 +10,7 @@ import { updateScene } from "./scene.ts";
 const dropIns = "/etc/ssh/sshd_config.d";
 
 test("a site's files for sshd, PAM and the dynamic linker take effect on a running node", async (t) => {
-  const head = await updateScene(t, "liveUpdates: true\nrecovery: { limits: true }\n");
+  const head = await updateScene(t, "recovery: { limits: true }\n");
   const node = await head.boot();
   const optionsOf = (name: string) => node.read(`${dropIns}/${name}`)?.match(/^\w.*/gm) ?? [];
   /** Returns the commands that the node runs for a change. */

@@ -40,7 +40,7 @@ const programs = async () => ({
 
 /** Returns a head whose nodes n1 to nCOUNT are in the group `a`, and all report. */
 async function cluster(t: TestContext, count: number) {
-  const head = await serveHead(t, "liveUpdates: true\n");
+  const head = await serveHead(t);
   const { core } = head;
   const { directory, liveUpdates, nodeFiles } = core;
   nodeFiles.programs = programs;

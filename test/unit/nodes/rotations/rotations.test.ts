@@ -339,16 +339,6 @@ test("a node whose SSH server has failed to reload does not stall the rotation o
   assert.equal(await summary("host-key"), "done retire off:n2");
 });
 
-test("without live updates, secrets in files need a reboot", async (t) => {
-  const { boot, refuse, run } = await rotationScene(t, "liveUpdates: false\n");
-  await boot("n1");
-  assert.match(await refuse("rotate", "host-key", "n2"), /on n1: live updates are turned off/);
-  assert.match(
-    await run("rotate", "host-key", "n2", "--dry-run", "--force"),
-    /n1: live updates are turned off/,
-  );
-});
-
 test("the command prints its plan, starts a rotation, and records it in the history", async (t) => {
   const { boot, run, refuse, core, begin } = await rotationScene(t);
   await boot("n1");

@@ -154,44 +154,6 @@ test("further networks take from the head what they do not say, and have a wire 
   assert.equal(config.authoritative, true);
 });
 
-test("wire is an alias of sharedNetwork", () => {
-  const withKeys = (keys: object): string =>
-    JSON.stringify({ ...sound, networks: [{ subnet: "10.0.2.0/24", ...keys }] });
-  for (const keys of [
-    { sharedNetwork: "rack2" },
-    { wire: "rack2" },
-    { sharedNetwork: "rack2", wire: "rack2" },
-  ])
-    assert.equal(parseConfig(withKeys(keys), "head.yaml").networks[1]?.wire, "rack2");
-  for (const key of ["sharedNetwork", "wire"]) {
-    assert.deepEqual(
-      errorsOf(withKeys({ [key]: "rack 2" })).map(({ place }) => place),
-      [`head.yaml:1: networks.0.${key}`],
-    );
-  }
-});
-
-test("different values for sharedNetwork and wire are reported together with other errors", () => {
-  const errors = errorsOf(`${renderConfigFile(sound)}
-networks:
-  - subnet: 10.0.2.0/24
-    sharedNetwork: rack2
-    wire: rack3
-    router: nowhere
-`);
-  assert.deepEqual(
-    errors.map(({ place }) => place.replace(/^\S+ /, "")),
-    ["networks.0.wire", "networks.0.router"],
-  );
-  assert.match(errors[0]?.message ?? "", /alias of sharedNetwork.*"rack3" and "rack2"/);
-});
-
-test("the generated configuration uses sharedNetwork and mentions its alias", () => {
-  const text = renderConfigFile(sound);
-  assert.match(text, /^# +sharedNetwork: rack2$/m);
-  assert.match(text, /`wire` is accepted as an alias/);
-});
-
 test("DHCP options are read by name and number, of the site and of each network", () => {
   const config = parseConfig(
     `${renderConfigFile(sound)}

@@ -214,12 +214,8 @@ test("the manual names each key in which a Vagrant head differs from that of ini
     if (stringify(own[key]) !== stringify(ofInit[key])) assert.ok(table.includes(`| \`${key}`), key);
   const {
     accounts,
-    liveUpdates,
     requireTls,
     networkServices: { dns, logs, nat },
   } = vagrantConfig();
-  assert.deepEqual(
-    [accounts.enabled, liveUpdates, requireTls, dns, logs, nat],
-    [true, true, true, true, true, false],
-  );
+  assert.deepEqual([accounts.enabled, requireTls, dns, logs, nat], [true, true, true, true, false]);
 });
