@@ -2,7 +2,7 @@ import type { LabHead } from "../testbed/lab/head.ts";
 import type { SimulatedHead } from "../testbed/simulate/simulate.ts";
 import { HeadClient } from "./client.ts";
 import { recentEvents } from "./head-lists.ts";
-import { addNodesFromFlags } from "../admin/api/inventory-flags.ts";
+import { addNodesFromFlags } from "./inventory-flags.ts";
 
 /** Connects to the private head of a lab or a simulation, which cannot import the API client themselves. */
 export function sandboxHead(socket: string, signal: AbortSignal): LabHead & SimulatedHead {

@@ -2,7 +2,6 @@ import { type ApiListener, createApiListener } from "../admin/api/listener.ts";
 import { createNetworkApp } from "../admin/api/network-app.ts";
 import { RateLimiters } from "../admin/api/rate-limiters.ts";
 import { createApi } from "../admin/api/server.ts";
-import { unversionedRoutes } from "../admin/api/unversioned/routes.ts";
 import { createDashboard } from "../admin/dashboard/dashboard.ts";
 import { createSocketHttpServer } from "../netboot/http/server.ts";
 import { createNfsServer } from "../netboot/nfs/server.ts";
@@ -33,7 +32,7 @@ export function createServers(core: Core, link: InterfaceMonitor, options: HeadO
     searchPath,
   });
 
-  const apiSocket = createSocketHttpServer(config.socket, createApi(core.useCases, log, unversionedRoutes));
+  const apiSocket = createSocketHttpServer(config.socket, createApi(core.useCases, log));
   const rateLimiters = new RateLimiters();
   const apiListener = createAdminListener(core, rateLimiters, options);
 
@@ -67,7 +66,7 @@ function createAdminListener(
   { log, apiDescriptor, active }: HeadOptions,
 ): ApiListener {
   const pages = createDashboard(useCases, log, { limiters });
-  const app = createNetworkApp(useCases, log, { pages, limiters, adapter: unversionedRoutes });
+  const app = createNetworkApp(useCases, log, { pages, limiters });
   return createApiListener(config.api, app, log, {
     descriptor: apiDescriptor,
     // The other head's address or port may be unavailable on this machine, which must not prevent a takeover.

@@ -10,7 +10,6 @@ import { createApi } from "../../server/admin/api/server.ts";
 import { parseConfig } from "../../server/state/config/load.ts";
 import { openCore } from "../../server/wiring/core.ts";
 import { silentLog } from "../../server/base/lib/log.ts";
-import { unversionedRoutes } from "../../server/admin/api/unversioned/routes.ts";
 
 /** `delayMs` is the longest gap between timer ticks. `busyMs` is the most CPU time in one gap, which other processes do not inflate. */
 export type AdminDelay = { what: string; seconds: number; delayMs: number; busyMs: number };
@@ -88,7 +87,7 @@ try {
     "{{node.name}}\n{{#each nodes}}\n{{ip}} {{name}}\n{{/each}}\n",
   );
   const core = await openCore(config, { log: silentLog });
-  const server = createApi(core.useCases, silentLog, unversionedRoutes).listen(config.socket);
+  const server = createApi(core.useCases, silentLog).listen(config.socket);
   await once(server, "listening");
   const range = `n[1-${nodes}]`;
   await send("add-node", "POST /api/v1/nodes", {
@@ -97,21 +96,20 @@ try {
     groups: ["compute"],
   });
   await send("set-node", "PATCH /api/v1/nodes", { range: "@compute", kernelArguments: ["quiet"] });
-  await send("set-group with a template", "PATCH /api/groups", {
-    name: "compute",
-    settings: ["files./etc/peers.template=peers"],
+  await send("set-group with a template", "PATCH /api/v1/groups/compute", {
+    settings: { files: { "/etc/peers": { template: "peers" } } },
   });
-  await send("render", "GET /api/render/n1");
-  await send("doctor", "GET /api/check");
-  await send("status", "GET /api/status");
-  await send("list-nodes", "GET /api/nodes?brief=1");
-  await send("events", "GET /api/events?range=all");
-  await send("drain", "POST /api/job-rules", { range, change: { kind: "drain", now: false } });
-  await send("job rules", "GET /api/job-rules");
-  await send("plan and apply", "POST /api/cluster/apply", { text: clusterText(), file: "cluster.yaml" });
-  await send("export", "GET /api/cluster");
-  await send("remove-node", "DELETE /api/nodes", { range });
-  await send("rollback", "POST /api/rollback", { to: 4 });
+  await send("render", "GET /api/v1/nodes/n1/render");
+  await send("doctor", "GET /api/v1/check");
+  await send("status", "GET /api/v1/status");
+  await send("list-nodes", "GET /api/v1/brief-nodes?all=true");
+  await send("events", "GET /api/v1/events?range=all");
+  await send("drain", "POST /api/v1/job-rules", { range, change: { kind: "drain", now: false } });
+  await send("job rules", "GET /api/v1/job-rules?all=true");
+  await send("plan and apply", "POST /api/v1/cluster/apply", { text: clusterText(), file: "cluster.yaml" });
+  await send("export", "GET /api/v1/cluster");
+  await send("remove-node", `DELETE /api/v1/nodes?range=${range}`);
+  await send("rollback", "POST /api/v1/cluster/rollback", { to: 4 });
   server.close();
   await core.close();
   const startedMs = performance.now();

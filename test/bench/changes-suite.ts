@@ -150,7 +150,9 @@ async function measureHistory({ workplace, quick }: Bench, measurements: Measure
   const bytesBefore = await databaseBytes();
   const cpuBefore = await running.cpuSeconds();
   for (let change = 1; change <= changes; change++)
-    await head.request("PATCH /api/groups", { name: "compute", settings: [`variables.rack=r${change}`] });
+    await head.request("PATCH /api/v1/groups/compute", {
+      settingEdits: [{ op: "set", path: ["variables", "rack"], value: `r${change}` }],
+    });
   const cpuMs = (((await running.cpuSeconds()) - cpuBefore) * 1000) / changes;
   const growth = ((await databaseBytes()) - bytesBefore) / 1e6;
   measurements.addWithGoal(`${name}, growth of the database`, "MB", growth, 10);

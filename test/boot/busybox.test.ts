@@ -135,7 +135,7 @@ part(
 
         rmSync(join(cluster.paths.headState, "provision.db"));
         await eventually("the head has saved the deleted database", 60, async () => {
-          const { parts } = await readFromHead<StatusResponse>(cluster.paths.socket, "/api/status");
+          const { parts } = await readFromHead<StatusResponse>(cluster.paths.socket, "/api/v1/status");
           return parts.find(
             ({ state, detail }) => state === "degraded" && /was deleted.*was saved to/.test(detail),
           );

@@ -15,7 +15,7 @@ import type { JobStatusResponse } from "../../server/state/model/responses/jobs.
 import type { SlurmStatusResponse } from "../../server/state/model/responses/slurm.ts";
 import { inNamespace } from "../../server/state/host/namespace.ts";
 import { bootLab, eventually, expectSuccess } from "../support/lab/boot-lab.ts";
-import { readFromHead } from "../support/head/head-socket.ts";
+import { listFromHead, readFromHead } from "../support/head/head-socket.ts";
 import { mpiPackages, mpiProgram, twoRanks } from "../support/slurm/mpi-program.ts";
 import { storeWithPackages } from "../support/images/private-store.ts";
 import { ansibleCommand, writeInventoryScript } from "../support/nodes/ssh-packages.ts";
@@ -206,7 +206,10 @@ test("drain and reboot wait for a Slurm job, and disable refuses to lose it", lo
   const bootId = await on("n002", "cat /proc/sys/kernel/random/boot_id");
   assert.equal((await provision("reboot", "n002", "--timeout", "10")).exitCode, 1);
   await eventually("the reboot waits for the job", 60, async () => {
-    const { nodes } = await readFromHead<JobStatusResponse>(paths.socket, "/api/job-rules?range=n002");
+    const nodes = await listFromHead<JobStatusResponse["nodes"][number]>(
+      paths.socket,
+      "/api/v1/job-rules?range=n002",
+    );
     return nodes[0]?.slurmJobs === 1 || undefined;
   });
   assert.equal(await on("n002", "cat /proc/sys/kernel/random/boot_id"), bootId);

@@ -6,7 +6,7 @@ import { execa } from "execa";
 import { memberPaths } from "../../server/testbed/lab/paths.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import type { HeadsResponse, InvitationsResponse } from "../../server/state/model/responses/heads.ts";
-import type { NodesResponse } from "../../server/state/model/responses/nodes.ts";
+import type { NodeResponse } from "../../server/state/model/responses/nodes.ts";
 import { run } from "../../server/base/os/processes.ts";
 import { inNamespace } from "../../server/state/host/namespace.ts";
 import {
@@ -20,7 +20,7 @@ import {
   tracesOf,
 } from "../support/lab/boot-lab.ts";
 import { cachedCompilerEnv } from "../support/jobs/cached-compiler.ts";
-import { readFromHead } from "../support/head/head-socket.ts";
+import { listFromHead, readFromHead } from "../support/head/head-socket.ts";
 import { withLabLogs } from "../support/lab/lab-logs.ts";
 import { longTest } from "../support/general/long-test.ts";
 import { scaled, timeLimit } from "../support/general/time-limit.ts";
@@ -131,7 +131,7 @@ test(
     await reads.check();
     await waitForPhase("n002", 200, "up");
     await assertNoneWasLost();
-    const { nodes } = await readFromHead<NodesResponse>(paths.socket, "/api/nodes");
+    const nodes = await listFromHead<NodeResponse>(paths.socket, "/api/v1/nodes?all=true");
     assert.deepEqual(
       acknowledged.filter((name) => !nodes.some((node) => node.name === name)),
       [],

@@ -93,7 +93,7 @@ async function powerOnNode(): Promise<void> {
   const emulation = labKernelArguments("tcg").map((argument) => `--kernel-argument ${argument}`);
   await head(`provision set-node all ${emulation.join(" ")}`);
   await vm.bootNode(tutorialMacs[0]);
-  const api = "curl -s --unix-socket /run/provision/api.sock http://head/api/nodes";
+  const api = "curl -s --unix-socket /run/provision/api.sock http://head/api/v1/nodes";
   for (const phase of ["(root|up)", "up"]) await soon(`${api} | grep -E '"phase":"${phase}"'`);
 }
 

@@ -62,7 +62,7 @@ test("in proxy mode, the overlay and NFS go to the address that the other server
   await dhcp();
   await eventually("the node can mount", 30, () => canMount(node));
   assert.equal(await canMount(other), undefined);
-  const why = await readFromHead<WhyResponse>(join(directory, "api.sock"), "/api/why/n001");
+  const why = await readFromHead<WhyResponse>(join(directory, "api.sock"), "/api/v1/why/n001");
   assert.match(why.summary, /^n001 is booting/);
   assert.match(why.findings.join("\n"), /refused a request .* 10\.77\.0\.99 requested the overlay/);
 

@@ -13,10 +13,10 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { prepareAccounts, withMount } from "../../server/testbed/lab/accounts.ts";
 import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
-import type { NodesResponse } from "../../server/state/model/responses/nodes.ts";
+import type { NodeResponse } from "../../server/state/model/responses/nodes.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
-import { readFromHead } from "../support/head/head-socket.ts";
+import { listFromHead, readFromHead } from "../support/head/head-socket.ts";
 import { createRack, type Rack } from "../support/network/netns.ts";
 import { imageFiles, layRoot, writeTree } from "../support/nodes/node-root.ts";
 import { until } from "../support/general/until.ts";
@@ -35,7 +35,7 @@ const onHead = (script: string) => rack.exec(rack.head, [...prefix, "sh", "-ec",
 const onNode = (path: string): string => readFileSync(at(`root${path}`), "utf8");
 const hasUser = (name: string): boolean => onNode("/etc/passwd").includes(`\n${name}:`);
 const why = async (): Promise<string> =>
-  (await readFromHead<WhyResponse>(at("api.sock"), "/api/why/n1")).findings.join("\n");
+  (await readFromHead<WhyResponse>(at("api.sock"), "/api/v1/why/n1")).findings.join("\n");
 
 function startAgent(): void {
   const files = ["/usr/lib/provision/agent.mjs", "/etc/provision/agent.json", "/run/provision", ""];
@@ -89,7 +89,7 @@ test("a node boots with the accounts of every NSS source, and without their hash
   );
   startAgent();
   await until("the node is current", async () => {
-    const [node] = (await readFromHead<NodesResponse>(at("api.sock"), "/api/nodes")).nodes;
+    const [node] = await listFromHead<NodeResponse>(at("api.sock"), "/api/v1/nodes");
     return node?.updates?.behind === false && node.updates.rebootFor.length === 0;
   });
 });

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { elfArchitecture } from "../../server/nodes/image/node-binary.ts";
 import { moveTag } from "../../server/nodes/image/tags.ts";
 import type { RenderResponse } from "../../server/state/model/responses/boots.ts";
-import type { ImagesResponse } from "../../server/state/model/responses/images.ts";
-import type { NodesResponse } from "../../server/state/model/responses/nodes.ts";
+import type { ImageResponse } from "../../server/state/model/responses/images.ts";
+import type { NodeResponse } from "../../server/state/model/responses/nodes.ts";
 import { createHeadProcess } from "../support/head/head-process.ts";
 import { readFromHead } from "../support/head/head-socket.ts";
 import { writeImageVersions } from "../support/images/image-versions.ts";
@@ -80,19 +80,19 @@ test("machines of both architectures boot from one image name", async (t) => {
     await head.stop();
     publish(a2, "arm64");
     await head.start();
-    const { nodes } = await read<NodesResponse>("/api/nodes");
+    const { items: nodes } = await read<{ items: NodeResponse[] }>("/api/v1/nodes");
     const planned = Object.fromEntries(
       nodes.map((node) => [node.name, /\d{8}-\w{8}/.exec(JSON.stringify(node))?.[0]]),
     );
     assert.deepEqual(planned, { pc: x1, arm: a2, board: a2 });
     assert.match(urlIn(await scriptOf("board"), "kernel"), new RegExp(a2));
-    const { images } = await read<ImagesResponse>("/api/images");
+    const { items: images } = await read<{ items: ImageResponse[] }>("/api/v1/images");
     assert.deepEqual(images.find(({ version }) => version === a1)?.users.running, ["arm"]);
     assert.match((await head.provision("remove-image", `debian-13@${a1}`)).stderr, /running on arm/);
   });
 
   await t.test("render shows the machine's architecture, or the one that is asked for", async () => {
-    const own = await read<RenderResponse>("/api/render/arm");
+    const own = await read<RenderResponse>("/api/v1/nodes/arm/render");
     assert.equal(own.image, `debian-13@${a2}`);
     assert.equal(own.dhcp[0]?.client, "firmware (uefi-arm64)");
     const { stdout } = await head.provision("render", "arm", "--architecture", "amd64", "--json");

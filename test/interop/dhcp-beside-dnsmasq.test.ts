@@ -46,7 +46,7 @@ test("the head shares the DHCP ports with dnsmasq on another bridge, but not on 
     assert.match(await leaseByUdhcpc(rack, "guest"), /^10\.88\.0\.1/);
   };
   const dhcpStatus = async (): Promise<string> => {
-    const { parts } = await readFromHead<StatusResponse>(join(directory, "api.sock"), "/api/status");
+    const { parts } = await readFromHead<StatusResponse>(join(directory, "api.sock"), "/api/v1/status");
     const dhcp = parts.find(({ name }) => name === "dhcp");
     return `${dhcp?.state}: ${dhcp?.detail}`;
   };

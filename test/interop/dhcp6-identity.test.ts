@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import type { EventsResponse } from "../../server/state/model/responses/events.ts";
+import type { EventResponse } from "../../server/state/model/responses/events.ts";
 import { type Uuid, uuidTheOtherWayRound } from "../../server/state/model/machine-identity.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
 import { createRack, type Rack, type RackHost } from "../support/network/netns.ts";
-import { readFromHead } from "../support/head/head-socket.ts";
+import { listFromHead } from "../support/head/head-socket.ts";
 import { scaled } from "../support/general/time-limit.ts";
 
 /**
@@ -93,10 +93,9 @@ describe("by DHCPv6 a machine is its node", () => {
 
   async function offeredTo(node: string): Promise<Record<string, unknown>> {
     return await until(`${node} is offered an address`, async () => {
-      const { events } = await readFromHead<EventsResponse>(
-        join(head.directory, "api.sock"),
-        `/api/events?range=${node}`,
-      );
+      const events = (
+        await listFromHead<EventResponse>(join(head.directory, "api.sock"), `/api/v1/events?range=${node}`)
+      ).toReversed();
       const event = events.findLast(({ kind }) => kind === "offered");
       if (event?.kind !== "offered") return undefined;
       return { mac: event.mac, ip: event.ip, ...(event.uuid === undefined ? {} : { uuid: event.uuid }) };

@@ -89,7 +89,7 @@ test("add-service starts HAProxy without privileges, and requests reach every no
   const headers = await rack.curl("client", "-H", "X-Forwarded-For: 192.0.2.1", `${url}headers`);
   assert.match(headers, /"x-forwarded-for":"10\.77\.0\.99","x-forwarded-proto":"http"/);
   assert.doesNotMatch(readFileSync(`/proc/${await workerPid()}/status`, "utf8"), /^Uid:\s+0\s/m);
-  const { parts } = await readFromHead<StatusResponse>(join(rack.directory, "api.sock"), "/api/status");
+  const { parts } = await readFromHead<StatusResponse>(join(rack.directory, "api.sock"), "/api/v1/status");
   assert.equal(parts.find(({ name }) => name === "frontend")?.detail, "web on :80: 3 of 3 backends up");
 });
 

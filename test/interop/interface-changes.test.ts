@@ -32,7 +32,7 @@ test("the head follows its interface through every change", async (t) => {
   ];
   const read = <T>(path: string): Promise<T> => readFromHead<T>(join(directory, "api.sock"), path);
   const part = async (name: string): Promise<StatusResponse["parts"][number] | undefined> =>
-    (await read<StatusResponse>("/api/status")).parts.find((each) => each.name === name);
+    (await read<StatusResponse>("/api/v1/status")).parts.find((each) => each.name === name);
   const reports = (name: string, expected: RegExp): Promise<void> =>
     until(`${name} reports ${expected}`, async () => {
       const found = await part(name).catch(() => undefined);
@@ -44,7 +44,7 @@ test("the head follows its interface through every change", async (t) => {
   };
   const serves = async (): Promise<void> => {
     await until("all services run", async () => {
-      const { running, parts } = await read<StatusResponse>("/api/status");
+      const { running, parts } = await read<StatusResponse>("/api/v1/status");
       return running && parts.every(({ state }) => state === "running");
     });
     assert.match(await leaseByUdhcpc(rack, "a"), /^10\.77\.0\.2/);
@@ -73,7 +73,7 @@ test("the head follows its interface through every change", async (t) => {
   await t.test("it starts before the interface exists, and without a carrier", async () => {
     const started = head.start({ groups: true, flags: ["--interface-timeout", "600"] });
     await reports("dhcp", /^starting: .*no network interface br0/);
-    const { running, starting } = await read<StatusResponse>("/api/status");
+    const { running, starting } = await read<StatusResponse>("/api/v1/status");
     assert.deepEqual({ running, starting }, { running: false, starting: true });
     await ip("link set br0p0 down", ...createBridge);
     await started;
@@ -86,7 +86,7 @@ test("the head follows its interface through every change", async (t) => {
     await ip("link delete br0");
     for (const name of ["dhcp", "proxy-dhcp", "dhcp6", "tftp", "http", "nfs", "agent"])
       await reports(name, /^failed: .*no network interface br0/);
-    const { summary } = await read<WhyResponse>(`/api/why/${client.mac}`);
+    const { summary } = await read<WhyResponse>(`/api/v1/why/${client.mac}`);
     assert.match(summary, /cannot reach the head: .*no network interface br0/);
     await ip(...createBridge);
     await serves();

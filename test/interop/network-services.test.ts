@@ -34,7 +34,7 @@ const seenBy = (address: string, host: RackHost, seconds = 2): Promise<string> =
   sh(host, `curl --silent --noproxy '*' --max-time ${seconds} http://${address}:8000/ || true`);
 
 async function part(name: string): Promise<ComponentStatus | undefined> {
-  const { parts } = await readFromHead<StatusResponse>(join(directory, "api.sock"), "/api/status");
+  const { parts } = await readFromHead<StatusResponse>(join(directory, "api.sock"), "/api/v1/status");
   return parts.find((each) => each.name === name);
 }
 

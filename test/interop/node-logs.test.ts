@@ -58,7 +58,7 @@ const arrives = (message: string): Promise<void> =>
   until(`"${message}" is stored`, async () => (await messages()).includes(message));
 
 async function status(): Promise<ComponentStatus | undefined> {
-  return (await readFromHead<StatusResponse>(socket, "/api/status")).parts.find(
+  return (await readFromHead<StatusResponse>(socket, "/api/v1/status")).parts.find(
     ({ name }) => name === "logs",
   );
 }
@@ -162,7 +162,7 @@ test("a head that cannot write reports it, and receives the entries later", asyn
   writeFileSync(logs, "");
   await writeJournal("during the failure\n");
   await until("status shows the failure", async () => (await status())?.state === "degraded");
-  assert.partialDeepStrictEqual((await readFromHead<StatusResponse>(socket, "/api/status")).problems, [
+  assert.partialDeepStrictEqual((await readFromHead<StatusResponse>(socket, "/api/v1/status")).problems, [
     { kind: "node-logs" },
   ]);
   // Stopped, so that the head does not create the directory between the two steps.

@@ -207,7 +207,7 @@ describe("beside dnsmasq", () => {
   });
 
   async function counters(): Promise<Readonly<Record<string, number>>> {
-    const { parts } = await readFromHead<StatusResponse>(join(directory, "api.sock"), "/api/status");
+    const { parts } = await readFromHead<StatusResponse>(join(directory, "api.sock"), "/api/v1/status");
     return parts.find(({ name }) => name === "proxy-dhcp")?.counters ?? {};
   }
 

@@ -15,7 +15,7 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { encodeMessage } from "../../agent/gossip/message.ts";
 import { headTlsName } from "../../common/head-tls.ts";
-import type { NodeResponse, NodesResponse } from "../../server/state/model/responses/nodes.ts";
+import type { NodeResponse } from "../../server/state/model/responses/nodes.ts";
 import type {
   RotationResponse,
   RotationStartResponse,
@@ -25,7 +25,7 @@ import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-ima
 import { makeAuthority } from "../../server/nodes/trust/authority.ts";
 import { backedUpSetting } from "../support/head/backup-settings.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
-import { readFromHead } from "../support/head/head-socket.ts";
+import { listFromHead, readFromHead } from "../support/head/head-socket.ts";
 import { identity } from "../support/cluster/mesh-scene.ts";
 import { createRack, type Rack } from "../support/network/netns.ts";
 import { imageFiles, layRoot, writeTree } from "../support/nodes/node-root.ts";
@@ -283,7 +283,7 @@ test("a rotation continues after a crash of the head, and a node that was lost c
   await runsJobs("head", "n2");
   await provision("set-node", "n2", "--setting", "files./etc/motd.content=after");
   await until("live updates still arrive", () => onNode("n2", "/etc/motd") === "after");
-  const { nodes } = await readFromHead<NodesResponse>(at("api.sock"), "/api/nodes");
+  const nodes = await listFromHead<NodeResponse>(at("api.sock"), "/api/v1/nodes");
   assert.deepEqual(
     nodes.map(({ updates }) => updates?.rebootFor),
     [[], [], undefined],

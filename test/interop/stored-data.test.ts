@@ -7,7 +7,7 @@ import { execa } from "execa";
 import type { HistoryEntryResponse } from "../../server/state/model/responses/changes.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
-import { readFromHead } from "../support/head/head-socket.ts";
+import { listFromHead, readFromHead } from "../support/head/head-socket.ts";
 import { createRack } from "../support/network/netns.ts";
 
 /** Starts a head whose state directory is a file system of 16 MiB. */
@@ -31,7 +31,7 @@ async function startHead(t: TestContext): Promise<{ head: HeadProcess; socket: s
 test("a full disk is named in errors and in status, and the head recovers when space is freed", async (t) => {
   const { head, socket, state } = await startHead(t);
   const degraded = async (): Promise<string[]> => {
-    const { parts } = await readFromHead<StatusResponse>(socket, "/api/status");
+    const { parts } = await readFromHead<StatusResponse>(socket, "/api/v1/status");
     return parts.filter((part) => part.state === "degraded").map(({ name }) => name);
   };
   // The disk has 16 MiB, so the head warns before it is full.
@@ -67,10 +67,10 @@ test("the history records the user that the kernel reports, whatever name the cl
     [0, "alice (as root)"],
   ] as const) {
     const headers = ["-H", `x-provision-user: ${claimed}`, "-H", "content-type: application/json"];
-    const request = [...headers, "-d", `{"name":"g${uid}"}`, "http://localhost/api/groups"];
+    const request = [...headers, "-d", `{"name":"g${uid}"}`, "http://localhost/api/v1/groups"];
     await execa("curl", ["-sSf", "--unix-socket", socket, ...request], { uid, gid: uid, cwd: "/" });
   }
-  const { changes } = await readFromHead<{ changes: HistoryEntryResponse[] }>(socket, "/api/history");
+  const changes = await listFromHead<HistoryEntryResponse>(socket, "/api/v1/history");
   assert.deepEqual(
     changes.map(({ user }) => user),
     ["alice (as root)", "uid 54321", "nobody"],

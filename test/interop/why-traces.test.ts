@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { decode } from "../../server/netboot/dhcp/decode.ts";
 import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
-import type { NodesResponse } from "../../server/state/model/responses/nodes.ts";
+import type { NodeResponse } from "../../server/state/model/responses/nodes.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
 import { createHeadProcess } from "../support/head/head-process.ts";
 import { readFromHead } from "../support/head/head-socket.ts";
@@ -61,7 +61,7 @@ nodes:
   const reports = async (subject: string, expected: RegExp): Promise<void> => {
     let text = "";
     await until(`why ${subject}`, async () => {
-      const { summary, findings } = await read<WhyResponse>(`/api/why/${subject}`);
+      const { summary, findings } = await read<WhyResponse>(`/api/v1/why/${subject}`);
       text = [summary, ...findings].join("\n");
       return expected.test(text);
     }).catch(() => assert.match(text, expected));
@@ -137,7 +137,7 @@ nodes:
     assert.match(await curl("http://10.77.0.1:8080/boot/52-54-00-00-00-03/script.ipxe"), /^sanboot/m);
     await offerFor(rawDhcp("52:54:00:00:00:03", discover));
     await reports("disk", /^disk was sent to its local disk/);
-    const { nodes } = await read<NodesResponse>("/api/nodes");
+    const { items: nodes } = await read<{ items: NodeResponse[] }>("/api/v1/nodes");
     assert.equal(nodes.find(({ name }) => name === "disk")?.phase, "local");
   });
 

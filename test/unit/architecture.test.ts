@@ -103,8 +103,6 @@ function agent(...names: string[]): string[] {
   return names.map((name) => `agent/${name}`);
 }
 
-const unversioned = "server/admin/api/unversioned";
-
 /** These modules import none of the others. What one needs from another is passed as an argument. */
 const protocols = server(
   ...["dhcp", "dhcp6", "tftp", "nfs", "boot", "tracker"].map((name) => `netboot/${name}`),
@@ -417,20 +415,6 @@ test("the command line imports only the types of responses, so that it starts wi
   );
   assert.deepEqual(
     violations.map(({ file }) => file),
-    [],
-  );
-});
-
-test("only the head's wiring imports the unversioned routes, and no other code names one", () => {
-  const others = sources.filter(({ file }) => !isIn(file, [unversioned]));
-  const importing = others.filter(({ imports }) => imports.some((target) => isIn(target, [unversioned])));
-  assert.deepEqual(
-    importing.map(({ file }) => moduleOf(file)),
-    ["server/wiring"],
-  );
-  const naming = others.filter(({ code }) => /["'` ]\/api\/(?!v1)/.test(code));
-  assert.deepEqual(
-    naming.map(({ file }) => file),
     [],
   );
 });

@@ -7,7 +7,6 @@ import type { Caller } from "../../state/model/access.ts";
 import type { UseCases } from "../use-cases/use-cases.ts";
 import { tokenCaller } from "./authentication.ts";
 import { RateLimiters } from "./rate-limiters.ts";
-import type { AdapterRoutes } from "./route.ts";
 import { createApi } from "./server.ts";
 
 /** Requests per minute. */
@@ -16,7 +15,6 @@ export type RequestRates = { perToken: number; unauthenticated: number };
 export type NetworkAppOptions = {
   /** Serves every path outside `/api` and `/metrics`, and does its own authentication. */
   pages?: RequestListener;
-  adapter?: AdapterRoutes;
   rates?: RequestRates;
   limiters?: RateLimiters;
 };
@@ -30,10 +28,10 @@ const defaultRates: RequestRates = {
 export function createNetworkApp(
   useCases: UseCases,
   log: Log,
-  { pages, adapter, rates = defaultRates, limiters = new RateLimiters() }: NetworkAppOptions = {},
+  { pages, rates = defaultRates, limiters = new RateLimiters() }: NetworkAppOptions = {},
 ): RequestListener {
   const identify = (request: Request): Caller => tokenCaller(request, useCases.tokens);
-  const api = createApi(useCases, log, adapter, {
+  const api = createApi(useCases, log, {
     kind: "tcp",
     identify,
     guard: guard(identify, rates, limiters),

@@ -5,7 +5,7 @@ import type { ProblemDetails } from "../../state/model/responses/errors.ts";
 
 export const problemContentType = "application/problem+json";
 
-/** Sends an error of the versioned API as problem details (RFC 9457). */
+/** Sends an error as problem details (RFC 9457). */
 export function sendProblemDetails(response: Response, error: AppError): void {
   const { code, message, hint, errors } = error;
   const status = httpStatusOf[code];

@@ -6,7 +6,7 @@ export type RouteKey = `${Method} /api/v1/${string}` | "GET /metrics";
 export type ParsedRouteKey = {
   method: Method;
   path: string;
-  /** True for the documented REST API. */
+  /** True for the REST API, and false for `/metrics`. */
   isVersioned: boolean;
   /** The part of the request that holds its fields, apart from those in the path. */
   fieldsIn: "query" | "body";

@@ -1,4 +1,3 @@
-import type { Request as HttpRequest } from "express";
 import { z } from "zod";
 import type { LazyList } from "../../base/lib/lazy-list.ts";
 import { limits } from "../../base/lib/limits.ts";
@@ -69,11 +68,6 @@ type EventRoute<Request, Item> = EventDefinition<Request, Item> & { kind: "event
 export type Route = JsonRoute<unknown, unknown> | TextRoute<unknown> | EventRoute<unknown, unknown>;
 
 export type RouteTable = { [Key in RouteKey]?: Route };
-
-/** A route outside the table. It reads its fields from the request by its own rules. */
-export type AdapterRoute = Route & { readFields?: (request: HttpRequest) => unknown };
-
-export type AdapterRoutes = Readonly<Record<string, AdapterRoute>>;
 
 /** Defines a route that responds with one JSON value. */
 export function jsonRoute<Response, Request = undefined>(

@@ -1,6 +1,6 @@
 import express, { type Express, type Request, type RequestHandler, type Response, Router } from "express";
 import { withoutIdleLimit } from "../../netboot/http/idle-limit.ts";
-import { errorHandler, jsonErrorHandler } from "../../netboot/http/error-handler.ts";
+import { errorHandler } from "../../netboot/http/error-handler.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { pacer } from "../../base/lib/steps.ts";
@@ -14,8 +14,8 @@ import { sendJson } from "./list-stream.ts";
 import { openApiDocument } from "./openapi.ts";
 import { sendProblemDetails } from "./problem-details.ts";
 import { requestFields } from "./request-fields.ts";
-import { apiPrefix, type Method, type ParsedRouteKey, parseRouteKey } from "./route-key.ts";
-import type { AdapterRoute, AdapterRoutes, RouteContext } from "./route.ts";
+import { type Method, type ParsedRouteKey, parseRouteKey } from "./route-key.ts";
+import type { Route, RouteContext } from "./route.ts";
 import { routes } from "./routes.ts";
 
 /** How requests reach the API, and how their callers are identified. */
@@ -33,51 +33,42 @@ export type Transport =
 
 type ApiDeps = { useCases: UseCases; log: Log; transport: Transport; openApi: RouteContext["openApi"] };
 
-/**
- * Creates the express application for the route table and the routes of `adapter`. Without a transport it trusts every
- * caller, as suits the local socket.
- */
-export function createApi(
-  useCases: UseCases,
-  log: Log,
-  adapter: AdapterRoutes = {},
-  transport: Transport = { kind: "socket" },
-): Express {
+/** Creates the express application for the route table. Without a transport it trusts every caller, as suits the local socket. */
+export function createApi(useCases: UseCases, log: Log, transport: Transport = { kind: "socket" }): Express {
   let document: Record<string, unknown> | undefined;
   const app = express();
   app.disable("x-powered-by");
   if (transport.kind === "tcp") app.use(transport.guard);
   const deps = { useCases, log, transport, openApi: () => (document ??= openApiDocument(routes)) };
-  app.use(createRouter(deps, { ...routes, ...adapter }));
+  app.use(createRouter(deps));
   app.use((request) => {
     throw new AppError("not-found", `there is no ${request.method} ${request.path}`, {
       reason: { code: "unknown-route" },
     });
   });
-  app.use([apiPrefix, "/metrics"], errorHandler(log, sendProblemDetails));
-  app.use(jsonErrorHandler(log));
-  return app;
+  return app.use(errorHandler(log, sendProblemDetails));
 }
 
-function createRouter(deps: ApiDeps, table: AdapterRoutes): Router {
+function createRouter(deps: ApiDeps): Router {
   const { transport } = deps;
   // Strict, so that an empty name in `/nodes/NAME` cannot address the whole collection.
-  const [router, versioned] = [Router(), Router({ strict: true })];
-  for (const [text, route] of Object.entries(table)) {
+  const router = Router({ strict: true });
+  for (const [text, route] of Object.entries<Route>(routes)) {
     const key = parseRouteKey(text);
     const method = key.method.toLowerCase() as Lowercase<Method>;
     const before = transport.kind === "tcp" && route.interactive !== true ? [transport.throttle] : [];
-    (key.isVersioned ? versioned : router)[method](key.path, ...before, async (request, response) => {
+    const path = key.isVersioned ? key.path : `${key.path}{/}`;
+    router[method](path, ...before, async (request, response) => {
       await handle(deps, key, route, request, response);
     });
   }
-  return router.use(versioned);
+  return router;
 }
 
 async function handle(
   { useCases, log, transport, openApi }: ApiDeps,
   key: ParsedRouteKey,
-  route: AdapterRoute,
+  route: Route,
   request: Request,
   response: Response,
 ): Promise<void> {
@@ -91,8 +82,9 @@ async function handle(
   await readJsonBody(request, response);
   // The body can arrive long after the headers.
   if (transport.kind === "tcp") transport.identify(request);
-  const given = key.isVersioned ? requestFields(key, request, route.request) : route.readFields?.(request);
-  const command = printableHeader(request, "x-provision-command") ?? (key.isVersioned ? "api" : "unknown");
+  // A scraper may add parameters of its own to `/metrics`.
+  const given = key.isVersioned ? requestFields(key, request, route.request) : undefined;
+  const command = printableHeader(request, "x-provision-command") ?? "api";
   const { promise: ended, reject: end } = Promise.withResolvers<never>();
   if (transport.kind === "tcp" && route.mayEndCaller !== true && !closed.signal.aborted) {
     const unsubscribe = useCases.tokens.onEnd(() => {

@@ -17,8 +17,8 @@ import { fileNamedLink, parsePath, shapeAt } from "../model/settings/path.ts";
 import { readSettingValue } from "../model/settings/inline-yaml.ts";
 
 /**
- * The fields of a request as people type them: on the command line, in the dashboard's forms and in the bodies of the unversioned
- * routes. An empty `image` or `loader` means unset.
+ * The fields of a request as people type them: on the command line and in the dashboard's forms.
+ * An empty `image` or `loader` means unset.
  */
 type CommonText = {
   groups?: readonly string[];

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JobStatusResponse } from "../../../server/state/model/responses/jobs.ts";
-import { readFromHead } from "../../support/head/head-socket.ts";
+import { listFromHead } from "../../support/head/head-socket.ts";
 import { machineDirectory, siteController } from "../../support/slurm/site-controller.ts";
 import { inTree, startSlurmRack, withoutCgroups } from "../../support/slurm/slurm-rack.ts";
 import { until } from "../../support/general/until.ts";
@@ -95,8 +95,12 @@ test("a node runs the controller's job, and a reboot waits for it", async () => 
   assert.equal((await head.provision("reboot", "n1", "--timeout", "3")).exitCode, 1);
   await stateIs(/^draining provision drain or reboot$/);
   const waitsFor = async (): Promise<unknown> =>
-    (await readFromHead<JobStatusResponse>(join(directory, "api.sock"), "/api/job-rules?range=n1")).nodes[0]
-      ?.slurmJobs;
+    (
+      await listFromHead<JobStatusResponse["nodes"][number]>(
+        join(directory, "api.sock"),
+        "/api/v1/job-rules?range=n1",
+      )
+    )[0]?.slurmJobs;
   await until("the count", async () => (await waitsFor()) === 1);
   rack.write("node/release", "");
   await until("the end of the wait", async () => (await waitsFor()) === undefined);

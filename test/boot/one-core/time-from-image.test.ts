@@ -36,7 +36,7 @@ const provision = async (...words: string[]): Promise<string> =>
 
 function ntpWhen(state: string): Promise<ComponentStatus> {
   const read = async (): Promise<ComponentStatus | undefined> => {
-    const { parts } = await readFromHead<StatusResponse>(join(directory, "api.sock"), "/api/status");
+    const { parts } = await readFromHead<StatusResponse>(join(directory, "api.sock"), "/api/v1/status");
     return parts.find((each) => each.name === "ntp" && each.state === state);
   };
   return eventually(`ntp is ${state}`, 120, read, async () => head.said());

@@ -16,3 +16,8 @@ export function readFromHead<T>(socketPath: string, path: string): Promise<T> {
     }).on("error", reject);
   });
 }
+
+/** Reads the first page of a list. Events and changes come newest first. */
+export async function listFromHead<Item>(socketPath: string, path: string): Promise<Item[]> {
+  return (await readFromHead<{ items: Item[] }>(socketPath, path)).items;
+}

@@ -5,7 +5,7 @@ import {
   storedErrors,
   updateNodesFromFlags,
   withFlagWording,
-} from "../../../server/admin/api/inventory-flags.ts";
+} from "../../../server/cli/inventory-flags.ts";
 import type {
   AddNodesText,
   GroupText,

@@ -5,10 +5,10 @@ import { execa } from "execa";
 import { labPaths, type LabPaths } from "../../../server/testbed/lab/paths.ts";
 import type { LabStatus } from "../../../server/testbed/lab/status.ts";
 import type { WhyResponse } from "../../../server/state/model/responses/boots.ts";
-import type { EventResponse, EventsResponse } from "../../../server/state/model/responses/events.ts";
-import type { NodeResponse, NodesResponse } from "../../../server/state/model/responses/nodes.ts";
+import type { EventResponse } from "../../../server/state/model/responses/events.ts";
+import type { NodeResponse } from "../../../server/state/model/responses/nodes.ts";
 import { cachedCompilerEnv } from "../jobs/cached-compiler.ts";
-import { readFromHead } from "../head/head-socket.ts";
+import { listFromHead, readFromHead } from "../head/head-socket.ts";
 import { removeOnInterrupt } from "./lab-removal.ts";
 import { nodeShell } from "./node-shell.ts";
 import { scaled, timeFactor } from "../general/time-limit.ts";
@@ -67,7 +67,7 @@ export function bootLab(name = `test-${process.pid}`, program = command): BootLa
     return JSON.parse(stdout) as T;
   };
   const nodeOf: BootLab["nodeOf"] = async (node) => {
-    const [found] = (await readFromHead<NodesResponse>(paths.socket, `/api/nodes?range=${node}`)).nodes;
+    const [found] = await listFromHead<NodeResponse>(paths.socket, `/api/v1/nodes?range=${node}`);
     if (found === undefined) throw new Error(`the lab has no node ${node}`);
     return found;
   };
@@ -75,8 +75,10 @@ export function bootLab(name = `test-${process.pid}`, program = command): BootLa
   return {
     nodeOf,
     eventsOf: async (node) =>
-      (await readFromHead<EventsResponse>(paths.socket, `/api/events?range=${node}&limit=500`)).events,
-    why: (subject) => readFromHead(paths.socket, `/api/why/${subject}`),
+      (
+        await listFromHead<EventResponse>(paths.socket, `/api/v1/events?range=${node}&limit=500`)
+      ).toReversed(),
+    why: (subject) => readFromHead(paths.socket, `/api/v1/why/${subject}`),
     waitForPhase: async (node, seconds, ...phases) => {
       await eventually(
         `${node} is ${phases.join(" or ")}`,

@@ -67,7 +67,7 @@ export async function bootsFromLocalDisk(
       );
       const { phase, summary } = await readFromHead<WhyResponse>(
         join(directory, "api.sock"),
-        `/api/why/${name}`,
+        `/api/v1/why/${name}`,
       );
       assert.equal(phase, "local");
       assert.match(summary, /was sent to its local disk/);

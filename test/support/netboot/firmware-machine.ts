@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { execa } from "execa";
 import { uefiCode, uefiVariables } from "../../../server/testbed/lab/firmware.ts";
-import type { EventResponse, EventsResponse } from "../../../server/state/model/responses/events.ts";
+import type { EventResponse } from "../../../server/state/model/responses/events.ts";
 import type { HeadProcess } from "../head/head-process.ts";
-import { readFromHead } from "../head/head-socket.ts";
+import { listFromHead } from "../head/head-socket.ts";
 import type { Rack, RackHost } from "../network/netns.ts";
 import { scaled } from "../general/time-limit.ts";
 
@@ -131,9 +131,9 @@ export async function eventsUntil(
   node?: string,
 ): Promise<string[]> {
   const deadline = Date.now() + hangSeconds * 1000;
-  const path = `/api/events?limit=500${node === undefined ? "" : `&range=${node}`}`;
+  const path = `/api/v1/events?limit=500${node === undefined ? "" : `&range=${node}`}`;
   for (;;) {
-    const { events } = await readFromHead<EventsResponse>(join(head.directory, "api.sock"), path);
+    const events = (await listFromHead<EventResponse>(join(head.directory, "api.sock"), path)).toReversed();
     const seen = events.map(print);
     if (seen.includes(wanted)) return seen;
     if (Date.now() > deadline) throw new Error(`no "${wanted}" within ${hangSeconds} s: ${seen.join(", ")}`);

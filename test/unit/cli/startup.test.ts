@@ -41,7 +41,7 @@ test("the command line starts without loading the API server, its schemas or the
     /\/node_modules\/(?:express|csv-parse|read-excel-file|fflate)\//,
     /\/server\/(?:wiring|netboot\/http|state\/model\/responses|admin\/(?:node-api|dashboard))\//,
     /\/server\/admin\/import\/(?!formats\.ts)/,
-    /\/server\/admin\/api\/(?!route-key\.ts|inventory-flags\.ts)/,
+    /\/server\/admin\/api\/(?!route-key\.ts)/,
     /\/server\/admin\/use-cases\/(?!node-responses\.ts)|\/use-cases\.ts$/,
   ];
   assert.deepEqual(

@@ -3,7 +3,7 @@ import type { HeadClient } from "../../client.ts";
 import { reportPlan } from "./plan-report.ts";
 import { usageError } from "../../output/errors.ts";
 import type { Run } from "../../run.ts";
-import { withFlagWording } from "../../../admin/api/inventory-flags.ts";
+import { withFlagWording } from "../../inventory-flags.ts";
 import { ask } from "../../prompt.ts";
 
 export type CarryOutFlags = { plan?: string; yes?: boolean; force?: boolean; overrideEdits?: boolean };

@@ -3,7 +3,7 @@ import { act, type CommandText, define } from "../../define.ts";
 import { reportPlan } from "./plan-report.ts";
 import type { CliContext } from "../../run.ts";
 import { readSite } from "../../site-directory.ts";
-import { withFlagWording } from "../../../admin/api/inventory-flags.ts";
+import { withFlagWording } from "../../inventory-flags.ts";
 import { sendSite } from "../../stored-site.ts";
 import { reportRemaining } from "./carry-out.ts";
 

@@ -5,7 +5,7 @@ import { loaderKinds } from "../../../state/model/arch.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, collect, collectList, type CommandText, define } from "../../define.ts";
 import type { CliContext, Run } from "../../run.ts";
-import { addNodesFromFlags } from "../../../admin/api/inventory-flags.ts";
+import { addNodesFromFlags } from "../../inventory-flags.ts";
 import {
   addFieldFlags,
   type FieldFlag,

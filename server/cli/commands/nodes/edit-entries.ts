@@ -1,6 +1,6 @@
 import { basename } from "node:path";
 import type { Command } from "commander";
-import { withFlagWording } from "../../../admin/api/inventory-flags.ts";
+import { withFlagWording } from "../../inventory-flags.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import type { EditRequest, EntriesRequest } from "../../../state/model/requests.ts";
 import type { PlanResponse } from "../../../state/model/responses/changes.ts";

@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import type { GroupText } from "../../../state/inventory/request-text.ts";
 import { collect, collectList } from "../../define.ts";
-import { flagNames } from "../../../admin/api/inventory-flags.ts";
+import { flagNames } from "../../inventory-flags.ts";
 import { usageError } from "../../output/errors.ts";
 import type { SharedOptions } from "../../run.ts";
 import { withFileContents } from "./setting-files.ts";

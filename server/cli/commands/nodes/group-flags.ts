@@ -2,7 +2,7 @@ import type { GroupText } from "../../../state/inventory/request-text.ts";
 import { loaderKinds } from "../../../state/model/arch.ts";
 import type { ChangeResponse } from "../../../state/model/responses/changes.ts";
 import { collect, collectList } from "../../define.ts";
-import { saveGroupFromFlags } from "../../../admin/api/inventory-flags.ts";
+import { saveGroupFromFlags } from "../../inventory-flags.ts";
 import type { Run } from "../../run.ts";
 import { type FieldFlag, settingFlag, withFiles } from "./field-flags.ts";
 

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
-import { flagResponse } from "../../../admin/api/inventory-flags.ts";
+import { flagResponse } from "../../inventory-flags.ts";
 
 const text: CommandText = {
   summary: "remove groups",

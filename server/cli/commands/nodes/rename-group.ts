@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { flagResponse } from "../../../admin/api/inventory-flags.ts";
+import { flagResponse } from "../../inventory-flags.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { reportChange } from "../../output/changes.ts";
 import type { CliContext } from "../../run.ts";

@@ -4,7 +4,7 @@ import { loaderKinds } from "../../../state/model/arch.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, collect, collectList, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
-import { updateNodesFromFlags } from "../../../admin/api/inventory-flags.ts";
+import { updateNodesFromFlags } from "../../inventory-flags.ts";
 import {
   addFieldFlags,
   type FieldFlag,

@@ -7,11 +7,10 @@ import { hasRole, roles } from "../../../../server/state/model/access.ts";
 import { TokenUseCases } from "../../../../server/admin/use-cases/tokens.ts";
 import { serveApi } from "./api-fixture.ts";
 import { serveOverTcp } from "./network-fixture.ts";
-import { unversionedRoutes } from "../../../../server/admin/api/unversioned/routes.ts";
 import { RateLimiters } from "../../../../server/admin/api/rate-limiters.ts";
 import { settableClock } from "../../../support/general/settable-clock.ts";
 
-const table = Object.entries<Route>({ ...routes, ...unversionedRoutes });
+const table = Object.entries<Route>(routes);
 const unlimited = { perToken: 100_000, unauthenticated: 100_000 };
 
 test("every route admits its role and those above, and refuses lower roles and missing, wrong, expired and removed tokens", async (t) => {
@@ -57,7 +56,7 @@ test("no route lets a viewer change anything", () => {
 
 test("only administrators can change nodes, groups, images or tokens, or export the cluster", () => {
   const privileged =
-    /^(?:POST|PATCH|DELETE) \/api\/(?:v1\/)?(?:(?:nodes|groups|services)(?:\/:name)?$|images|identities|rollback)|\/(?:cluster|tokens|sessions|login-links|console|render|adopt-disks|wipe-disks|backups)\b/;
+    /^(?:POST|PATCH|DELETE) \/api\/v1\/(?:(?:nodes|groups|services)(?:\/:name)?$|images|identities)|\/(?:cluster|tokens|sessions|login-links|console|render|adopt-disks|wipe-disks|backups)\b/;
   const matching = table.filter(([key]) => privileged.test(key));
   assert.ok(matching.length > 25);
   assert.deepEqual(
@@ -101,8 +100,6 @@ nodes:
     const lines = [
       ...readable.map(([key]) => key),
       "GET /api/v1/cluster?secrets=true",
-      "GET /api/cluster?secrets=1",
-      "GET /api/nodes?brief=1",
       "GET /api/v1/history/2/files",
       "GET /api/v1/cluster/entries?group=n1",
     ];

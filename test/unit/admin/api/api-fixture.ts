@@ -8,7 +8,6 @@ import { type Core, openCore } from "../../../../server/wiring/core.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { configIn } from "../../../support/head/head-config.ts";
 import { temporaryDirectory } from "../../../support/general/temporary.ts";
-import { unversionedRoutes } from "../../../../server/admin/api/unversioned/routes.ts";
 
 export type ApiFixture = {
   core: Core;
@@ -21,7 +20,7 @@ export type ApiFixture = {
 export async function serveApi(t: TestContext): Promise<ApiFixture> {
   const config = configIn(temporaryDirectory(t));
   const core = await openCore(config, { log: silentLog });
-  const server = createApi(core.useCases, silentLog, unversionedRoutes).listen(config.socket);
+  const server = createApi(core.useCases, silentLog).listen(config.socket);
   t.after(async () => {
     server.close();
     server.closeAllConnections();

@@ -6,7 +6,6 @@ import type { ApiConfig } from "../../../../server/state/config/config.ts";
 import type { Core } from "../../../../server/wiring/core.ts";
 import { type Log, silentLog } from "../../../../server/base/lib/log.ts";
 import type { Role } from "../../../../server/state/model/access.ts";
-import { unversionedRoutes } from "../../../../server/admin/api/unversioned/routes.ts";
 
 export type NetworkApi = {
   url: string;
@@ -27,7 +26,7 @@ export async function serveOverTcp(
   core: Core,
   { log = silentLog, api = {}, ...options }: NetworkAppOptions & { log?: Log; api?: Partial<ApiConfig> } = {},
 ): Promise<NetworkApi> {
-  const app = createNetworkApp(core.useCases, log, { adapter: unversionedRoutes, ...options });
+  const app = createNetworkApp(core.useCases, log, options);
   const listener = createApiListener({ ...core.config.api, port: 0, ...api }, app, log);
   await listener.start();
   t.after(listener.stop);

@@ -4,7 +4,6 @@ import { test, type TestContext } from "node:test";
 import { createDashboard } from "../../../../server/admin/dashboard/dashboard.ts";
 import type { Route } from "../../../../server/admin/api/route.ts";
 import { routes } from "../../../../server/admin/api/routes.ts";
-import { unversionedRoutes } from "../../../../server/admin/api/unversioned/routes.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
 import { lazyList } from "../../../../server/base/lib/lazy-list.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
@@ -27,7 +26,7 @@ async function watched(t: TestContext) {
   const form = { method: "POST", body: new URLSearchParams({ token: secret }), redirect: "manual" } as const;
   const cookie = (await fetch(`${url}/login`, form)).headers.get("set-cookie")?.split(";")[0] ?? "";
   const lines = [
-    ...Object.entries<Route>({ ...routes, ...unversionedRoutes })
+    ...Object.entries<Route>(routes)
       .filter(([, { role, kind }]) => role === "viewer" && kind !== "events")
       .map(([key]) => key),
     ...pages.filter(({ role }) => role === "viewer").map(({ path }) => `GET ${path}`),

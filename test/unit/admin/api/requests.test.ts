@@ -3,48 +3,17 @@ import { test } from "node:test";
 import { AppError } from "../../../../server/base/lib/errors.ts";
 import { serveApi } from "./api-fixture.ts";
 
-const node = { range: "n1", macs: ["52:54:00:00:00:01"] };
-
-test("an empty, repeated or unknown query parameter is ignored", async (t) => {
-  const { send } = await serveApi(t);
-  await send("POST", "/api/nodes", node);
-  const all = await send("GET", "/api/nodes");
-  for (const query of ["range=", "range=n8&range=n9", "brief=0", "colour=red"]) {
-    assert.deepEqual(await send("GET", `/api/nodes?${query}`), all, query);
-  }
-  assert.equal((await send("GET", "/api/events?limit=")).status, 200);
-});
-
-test("a limit out of range is rejected", async (t) => {
-  const { send } = await serveApi(t);
-  const body = { code: "invalid", message: "limit must be an integer from 1 to 100000", faults: [] };
-  for (const route of ["events", "history"]) {
-    for (const limit of ["0", "100001", "1.5", "many"]) {
-      assert.deepEqual(await send("GET", `/api/${route}?limit=${limit}`), { status: 400, body });
-    }
-  }
-});
-
-test("a malformed body is rejected with the path of each error", async (t) => {
-  const { send } = await serveApi(t);
-  const { status, body } = await send("POST", "/api/job-rules", {
-    range: 1,
-    change: { kind: "limit", limit: -1 },
-  });
-  assert.equal(status, 400);
-  assert.deepEqual(
-    (body as { faults: { place: string }[] }).faults.map(({ place }) => place),
-    ["range", "change.limit"],
-  );
-});
+const node = { range: "n1", macs: [["52:54:00:00:00:01"]] };
 
 test("an unknown route is not found, and neither is a stream for an unknown node", async (t) => {
   const { send } = await serveApi(t);
-  assert.deepEqual(await send("PUT", "/api/nodes"), {
-    status: 404,
-    body: { code: "not-found", message: "there is no PUT /api/nodes", faults: [] },
-  });
-  assert.equal((await send("GET", "/api/events/stream?range=n9")).status, 404);
+  for (const path of ["/api/v1/missing", "/api/nodes"]) {
+    assert.partialDeepStrictEqual(await send("GET", path), {
+      status: 404,
+      body: { code: "not-found", detail: `there is no GET ${path}` },
+    });
+  }
+  assert.equal((await send("GET", "/api/v1/events/stream?range=n9")).status, 404);
 });
 
 test("the client escapes path parameters", async (t) => {
@@ -54,9 +23,9 @@ test("the client escapes path parameters", async (t) => {
   });
 });
 
-test("an unknown disk is reported by field path by the service, and by flag by the released route", async (t) => {
+test("an unknown disk is reported by field path", async (t) => {
   const { core, send } = await serveApi(t);
-  await send("POST", "/api/nodes", node);
+  await send("POST", "/api/v1/nodes", node);
   const [added] = core.directory.nodes();
   assert.ok(added);
   const disks = [{ name: "sda", bytes: 1, serial: "A1", content: "blank" }];
@@ -68,15 +37,10 @@ test("an unknown disk is reported by field path by the service, and by flag by t
     assert.deepEqual(error.errors, [{ path: ["disks"], message }]);
     return true;
   });
-  assert.deepEqual(await send("POST", "/api/wipe-disks", request), {
-    status: 400,
-    body: { code: "invalid", message: "no disk wipe was scheduled", faults: [{ place: "--disk", message }] },
-  });
 });
 
-test("a typed route reports errors by field path, and the text route by flag", async (t) => {
+test("a route reports errors by field path", async (t) => {
   const { send } = await serveApi(t);
-  const problem = { code: "invalid", message: "cannot add n1" };
   const message = "10.9.0.1 is the head's own address";
   assert.deepEqual((await send("POST", "/api/v1/nodes", { range: "n1", ip: ["10.9.0.1"] })).body, {
     type: "about:blank",
@@ -86,9 +50,5 @@ test("a typed route reports errors by field path, and the text route by flag", a
     detail: "cannot add n1",
     reason: { code: "invalid-values" },
     errors: [{ path: ["node", "n1", "ip"], message }],
-  });
-  assert.deepEqual((await send("POST", "/api/nodes", { range: "n1", ip: "10.9.0.1" })).body, {
-    ...problem,
-    faults: [{ place: "--ip", message }],
   });
 });

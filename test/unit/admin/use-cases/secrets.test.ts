@@ -8,7 +8,6 @@ import { createApi } from "../../../../server/admin/api/server.ts";
 import { parseConfig } from "../../../../server/state/config/load.ts";
 import { openCore } from "../../../../server/wiring/core.ts";
 import { temporaryDirectory } from "../../../support/general/temporary.ts";
-import { unversionedRoutes } from "../../../../server/admin/api/unversioned/routes.ts";
 
 type Ask = (method: string, path: string, body?: object) => Promise<{ status: number; text: string }>;
 
@@ -35,7 +34,7 @@ templates: ${join(state, "templates")}
   const logged: string[] = [];
   const log = pino({ level: "trace" }, { write: (line: string) => void logged.push(line) });
   const core = await openCore(config, { log });
-  const server = createApi(core.useCases, log, unversionedRoutes).listen(socket);
+  const server = createApi(core.useCases, log).listen(socket);
   t.after(async () => {
     await new Promise((resolve) => server.close(resolve));
     await core.close();
@@ -56,10 +55,10 @@ templates: ${join(state, "templates")}
   return { core, ask, logged };
 }
 
-const fileText = (name: string, text: string): string[] => [
-  `files./etc/${name}.secret=true`,
-  `files./etc/${name}.content=PLANTED-${text}`,
-];
+const secretFile = (name: string, fields: object) => ({ [`/etc/${name}`]: { secret: true, ...fields } });
+const planted = (name: string, text: string) => secretFile(name, { content: `PLANTED-${text}` });
+const edits = (files: object) =>
+  Object.entries(files).map(([path, value]) => ({ op: "set", path: ["files", path], value }));
 
 test("what is planted as a secret in every place is in no answer, no error, no log and no history", async (t) => {
   const { core, ask, logged } = await openApi(t);
@@ -70,31 +69,42 @@ test("what is planted as a secret in every place is in no answer, no error, no l
     said.push(answer.text);
     return answer.text;
   };
-  await must(200, "POST", "/api/groups", { name: "rack", settings: fileText("of-group", "in-a-group") });
-  await must(200, "POST", "/api/nodes", {
+  await must(200, "POST", "/api/v1/groups", {
+    name: "rack",
+    settings: { files: planted("of-group", "in-a-group") },
+  });
+  await must(200, "POST", "/api/v1/nodes", {
     range: "n[1-2]",
-    macs: ["52:54:00:00:00:01+"],
-    ip: "10.9.0.11+",
+    macs: [{ start: "52:54:00:00:00:01" }],
+    ip: { start: "10.9.0.11" },
     groups: ["rack"],
-    settings: [
-      ...fileText("of-node", "in-a-node"),
-      // Called secret by the group only.
-      "files./etc/of-group.content=PLANTED-in-a-node-by-the-group's-word",
-      "files./etc/of-template.secret=true",
-      "files./etc/of-template.template=token",
-    ],
+    settings: {
+      files: {
+        ...planted("of-node", "in-a-node"),
+        // Only the group marks this file as secret.
+        "/etc/of-group": { content: "PLANTED-in-a-node-by-the-group's-word" },
+        ...secretFile("of-template", { template: "token" }),
+      },
+    },
   });
   // Changes, before and after of which are told.
-  await must(200, "PATCH", "/api/nodes", { range: "n1", settings: fileText("of-node", "second") });
-  await must(200, "PATCH", "/api/nodes", { range: "n1", settings: fileText("of-node", "dry"), dryRun: true });
-  // Errors, beside a secret and of one.
-  await must(400, "PATCH", "/api/nodes", {
+  await must(200, "PATCH", "/api/v1/nodes", {
     range: "n1",
-    settings: [...fileText("faulty", "beside-a-fault"), "files./etc/faulty.mode=0999"],
+    settingEdits: edits(planted("of-node", "second")),
   });
-  const broken = await must(400, "PATCH", "/api/nodes", {
+  await must(200, "PATCH", "/api/v1/nodes", {
     range: "n1",
-    settings: ["files./etc/faulty.secret=true", "files./etc/faulty.template=broken"],
+    settingEdits: edits(planted("of-node", "dry")),
+    dryRun: true,
+  });
+  // Errors, beside a secret and of one.
+  await must(400, "PATCH", "/api/v1/nodes", {
+    range: "n1",
+    settingEdits: edits(secretFile("faulty", { content: "PLANTED-beside-a-fault", mode: "0999" })),
+  });
+  const broken = await must(400, "PATCH", "/api/v1/nodes", {
+    range: "n1",
+    settingEdits: edits(secretFile("faulty", { template: "broken" })),
   });
   assert.match(broken, /broken\.hbs:1.*details are not shown/);
   assert.equal(
@@ -102,21 +112,22 @@ test("what is planted as a secret in every place is in no answer, no error, no l
     undefined,
     "nothing is changed",
   );
-  const { text } = JSON.parse(await must(200, "GET", "/api/cluster")) as { text: string };
-  const withSecrets = JSON.parse((await ask("GET", "/api/cluster?secrets=1")).text) as { text: string };
+  const { text } = JSON.parse(await must(200, "GET", "/api/v1/cluster")) as { text: string };
+  const withSecrets = JSON.parse((await ask("GET", "/api/v1/cluster?secrets=1")).text) as { text: string };
   assert.match(withSecrets.text, /PLANTED-second/, "and yet they are kept, for who asks for them");
   const changed = withSecrets.text.replaceAll("PLANTED-second", "PLANTED-third");
-  await must(200, "POST", "/api/cluster/plan", { text: changed, file: "c.yaml" });
-  await must(400, "POST", "/api/cluster/plan", { text: `${changed}\nPLANTED-line: [`, file: "c.yaml" }).catch(
-    () => "",
-  );
-  await must(400, "POST", "/api/cluster/plan", {
+  await must(200, "POST", "/api/v1/cluster/plan", { text: changed, file: "c.yaml" });
+  await must(400, "POST", "/api/v1/cluster/plan", {
+    text: `${changed}\nPLANTED-line: [`,
+    file: "c.yaml",
+  }).catch(() => "");
+  await must(400, "POST", "/api/v1/cluster/plan", {
     text: changed.replace("secret: true", "secret: PLANTED-no-boolean\n          secret2: true"),
     file: "c.yaml",
   });
-  await must(200, "POST", "/api/cluster/apply", { text: changed, file: "c.yaml" });
-  await must(200, "POST", "/api/cluster/apply", { text, file: "c.yaml", force: true });
-  await must(200, "POST", "/api/rollback", { to: 2 });
+  await must(200, "POST", "/api/v1/cluster/apply", { text: changed, file: "c.yaml" });
+  await must(200, "POST", "/api/v1/cluster/apply", { text, file: "c.yaml", force: true });
+  await must(200, "POST", "/api/v1/cluster/rollback", { to: 2 });
 
   const node = core.directory.byName("n1");
   assert.ok(node);
@@ -130,9 +141,18 @@ test("what is planted as a secret in every place is in no answer, no error, no l
     "leases",
     "discovered",
   ])
-    await must(200, "GET", `/api/${path}`);
-  for (const path of ["images", "events", "why/n1", "render/n1", "render/n2", "cluster", "history", "check"])
-    await must(200, "GET", `/api/${path}`);
+    await must(200, "GET", `/api/v1/${path}`);
+  for (const path of [
+    "images",
+    "events",
+    "why/n1",
+    "nodes/n1/render",
+    "nodes/n2/render",
+    "cluster",
+    "history",
+    "check",
+  ])
+    await must(200, "GET", `/api/v1/${path}`);
   // What nobody plants: the private keys of hosts, as they are made.
   for (const place of [...said, ...logged]) {
     assert.doesNotMatch(place, /PLANTED-(?!line|no-boolean)/, place.slice(0, 2000));

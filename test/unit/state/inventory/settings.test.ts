@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { saveGroupFromFlags } from "../../../../server/admin/api/inventory-flags.ts";
+import { saveGroupFromFlags } from "../../../../server/cli/inventory-flags.ts";
 import { settingsEditor } from "../../../../server/state/inventory/edit.ts";
 import { ErrorList } from "../../../../server/state/inventory/validate/report.ts";
 import { rejection } from "../../../../server/state/model/inventory-errors.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { storedErrors } from "../../../../../server/admin/api/inventory-flags.ts";
+import { storedErrors } from "../../../../../server/cli/inventory-flags.ts";
 import { formatError } from "../../../../../server/base/lib/errors.ts";
 import { fc } from "../../../../support/general/fast-check.ts";
 import type { CheckedNode } from "../../../../../server/state/inventory/validate/inventory.ts";

@@ -1,10 +1,10 @@
-import { inTextNotation } from "../../state/inventory/per-node.ts";
-import { ErrorList, type Report } from "../../state/inventory/validate/report.ts";
-import { AppError, type ValidationError } from "../../base/lib/errors.ts";
-import type { AddNodesRequest, GroupRequest, UpdateNodesRequest } from "../../state/model/change-requests.ts";
-import type { ChangeResponse, ChangeResult } from "../../state/model/responses/changes.ts";
-import { inventoryReason, rejection, summarizeErrors } from "../../state/model/inventory-errors.ts";
-import { pathText } from "../../state/model/settings/path.ts";
+import { inTextNotation } from "../state/inventory/per-node.ts";
+import { ErrorList, type Report } from "../state/inventory/validate/report.ts";
+import { AppError, type ValidationError } from "../base/lib/errors.ts";
+import type { AddNodesRequest, GroupRequest, UpdateNodesRequest } from "../state/model/change-requests.ts";
+import type { ChangeResponse, ChangeResult } from "../state/model/responses/changes.ts";
+import { inventoryReason, rejection, summarizeErrors } from "../state/model/inventory-errors.ts";
+import { pathText } from "../state/model/settings/path.ts";
 import {
   type AddNodesText,
   type GroupText,
@@ -12,10 +12,9 @@ import {
   parseGroup,
   parseUpdateNodes,
   type UpdateNodesText,
-} from "../../state/inventory/request-text.ts";
+} from "../state/inventory/request-text.ts";
 
-// Converts the flags of the node and group commands to requests, and the errors of those requests back to flags. The
-// unversioned routes, whose requests and errors are in terms of flags, import this file too.
+// Converts the flags of the node and group commands to requests, and the errors of those requests back to flags.
 
 /** Calls a use case, directly or through the API. */
 type Send<Request> = (request: Request) => Promise<ChangeResult>;
