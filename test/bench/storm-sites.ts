@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { runtimePlace } from "../../server/state/model/image-system.ts";
-import { leftOut } from "../../server/nodes/image/squashfs/pack.ts";
+import { leftOut } from "../../server/nodes/image/squashfs.ts";
 import type { ImageVersion } from "../../server/state/model/image.ts";
 import { imageCache } from "./boot-recordings.ts";
 import { dnsmasqOptions, reservations } from "./dhcp-servers.ts";

@@ -31,7 +31,7 @@ import { chosenIds, type Edit, editedIds } from "./chosen-ids.ts";
 import { activateFiles } from "./adapt/activate-files.ts";
 import { checkBootFiles, hasNicDriver } from "./adapt/tree-check.ts";
 import { checkAgent, indexModules } from "./adapt/tree-programs.ts";
-import { createRootFile, linkRootFile, readRootFile, type RootFileReading } from "./root-file.ts";
+import { createRootFile, linkRootFile } from "./root-file.ts";
 import { shareFiles } from "./share-files.ts";
 import { sealTree } from "./tree.ts";
 import { createImageCatalog, storedVersion } from "./versions.ts";
@@ -56,8 +56,6 @@ export type Finishing = {
   store: string;
   /** The version that the tree is a copy of. */
   parent?: ImageVersion | undefined;
-  /** The root file of `parent`, if the caller has had it read during the edit. */
-  parentRootFile?: RootFileReading;
   edit: Edit;
   /** If true, a changed time is an edit, so the tree does not take the times and the root file of a version with the same contents. */
   keepsTimes?: boolean;
@@ -150,7 +148,7 @@ async function storeTree(tree: Tree, kernel: Kernel, facts: VersionFacts, finish
   const { store, parent, epochSeconds, onProgress, signal } = finishing;
   const workspace = path.dirname(tree.root);
   const phase = "normalizing timestamps and computing checksums";
-  const { digest, contentDigest, bytes, fileDigests } = await sealTree(
+  const { digest, contentDigest, bytes } = await sealTree(
     tree.root,
     epochSeconds,
     (share) => onProgress({ phase, percent: Math.floor(sealingFrom + (packingFrom - sealingFrom) * share) }),
@@ -163,15 +161,10 @@ async function storeTree(tree: Tree, kernel: Kernel, facts: VersionFacts, finish
     .filter(({ name, architecture }) => name === facts.name && architecture === facts.architecture);
   const relatives = [...(parent === undefined ? [] : [parent]), ...earlier];
   const same = await linkRootFile(finishing.keepsTimes === true ? [] : relatives, contentDigest, file);
-  const pack = async () => {
-    using reading = finishing.parentRootFile ?? readRootFile(parent, signal);
-    return await createRootFile(tree, kernel, file, {
-      ...finishing,
-      earlier: await reading.contents,
-      fileDigests,
-    });
+  const rootFile = same?.fields ?? {
+    rootDigest: digest,
+    ...(await createRootFile(tree, kernel, file, finishing)),
   };
-  const rootFile = same?.fields ?? { rootDigest: digest, ...(await pack()) };
   onProgress({ phase: "flushing to disk", percent: 99 });
   const others =
     same === undefined ? relatives.filter((each, index) => index < 3 || each.current) : [same.image];

@@ -7,19 +7,11 @@ import { verityModule } from "./initrd/initrd-modules.ts";
 import { initrdFeaturesPlace } from "./initrd/initrd.ts";
 import { type Kernel, presentModules, readsZstd } from "./initrd/kernel.ts";
 import type { Manifest } from "./manifest.ts";
-import { packSquashfs, type SquashfsJob } from "./squashfs/pack.ts";
-import { type Contents, SquashfsReader } from "./squashfs/reader.ts";
-import { hasUsableBlocks, repackSquashfs } from "./squashfs/repack.ts";
+import { packSquashfs, type SquashfsJob } from "./squashfs.ts";
 import { appendHashTree, findDamage } from "./verity.ts";
 import { manifestOf } from "./versions.ts";
 
-type RootFileOptions = Pick<SquashfsJob, "epochSeconds" | "signal" | "environment"> & {
-  log: Log;
-  /** The root file of the version that the tree is a copy of. */
-  earlier?: Contents | undefined;
-  /** The SHA-256 of each regular file by its relative path. */
-  fileDigests: ReadonlyMap<string, string>;
-};
+type RootFileOptions = Pick<SquashfsJob, "epochSeconds" | "signal" | "environment"> & { log: Log };
 
 type RootFileFields = Pick<Manifest, "squashfsBytes" | "verity" | "initrdFeatures">;
 
@@ -51,40 +43,24 @@ export async function createRootFile(
   tree: Tree,
   kernel: Kernel,
   file: string,
-  { epochSeconds, signal, environment, log, earlier, fileDigests }: RootFileOptions,
+  { epochSeconds, signal, environment, log }: RootFileOptions,
 ): Promise<RootFileFields> {
   const zstd = readsZstd(tree, kernel, "SQUASHFS_ZSTD");
-  const job = { root: tree.root, file, first: bootFiles(tree), epochSeconds, zstd, signal, environment };
-  if (earlier !== undefined && hasUsableBlocks(earlier.reader, job))
-    await repackSquashfs(job, earlier, fileDigests);
-  else await packSquashfs(job);
+  await packSquashfs({
+    root: tree.root,
+    file,
+    first: bootFiles(tree),
+    epochSeconds,
+    zstd,
+    signal,
+    environment,
+  });
   const initrdFeatures = tree.text(initrdFeaturesPlace).split("\n").filter(Boolean);
   const problem = verityProblem(tree, kernel, initrdFeatures);
   if (problem !== undefined)
     log.warn({}, `${problem}, so nodes mount the image's directory, and a root in RAM is not verified`);
   const verity = problem === undefined ? { verity: await appendHashTree(file, signal) } : {};
   return { ...verity, initrdFeatures, squashfsBytes: statSync(file).size };
-}
-
-/** A root file that is being read. It has no contents if it is missing, damaged, or lacks the hash tree that would show damage. */
-export type RootFileReading = Disposable & { contents: Promise<Contents | undefined> };
-
-/** Starts to read the root file of a version. Its tree cannot tell what the file contains, because it may have been edited by hand. */
-export function readRootFile(
-  image: Pick<ImageVersion, "squashfs" | "squashfsBytes" | "verity"> | undefined,
-  signal: AbortSignal,
-): RootFileReading {
-  const stack = new DisposableStack();
-  const disposed = stack.adopt(new AbortController(), (controller) => controller.abort());
-  const stop = AbortSignal.any([signal, disposed.signal]);
-  const read = async (): Promise<Contents | undefined> => {
-    const { squashfs, squashfsBytes = 0, verity } = image ?? {};
-    if (squashfs === undefined || verity === undefined) return undefined;
-    const reader = stack.use(new SquashfsReader(squashfs));
-    const damage = await findDamage(squashfs, verity, squashfsBytes, stop);
-    return damage === undefined ? await reader.contents(stop) : undefined;
-  };
-  return { contents: read().catch(() => undefined), [Symbol.dispose]: () => stack.dispose() };
 }
 
 function verityProblem(tree: Tree, kernel: Kernel, features: readonly string[]): string | undefined {

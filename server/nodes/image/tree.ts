@@ -24,8 +24,6 @@ export type TreeMeasure = {
   contentDigest: string;
   /** Bytes of file contents, each file once however many names it has. */
   bytes: number;
-  /** The SHA-256 of each regular file by its relative path. */
-  fileDigests: Map<string, string>;
 };
 
 /**
@@ -42,15 +40,13 @@ export async function sealTree(
   const entries = [".", ...entriesBelow(root).map((entry) => entry.name)];
   const [hash, contentHash] = [createHash("sha256"), createHash("sha256")];
   const seen = new Set<number>();
-  const fileDigests = new Map<string, string>();
   let bytes = 0;
   for (const [index, entry] of entries.entries()) {
     signal.throwIfAborted();
     const place = path.join(root, entry);
     const stat = lstatSync(place);
     const seconds = Math.min(epochSeconds, Math.floor(stat.mtimeMs / 1000));
-    if (stat.isFile()) fileDigests.set(entry, await digestOf(place, signal));
-    const content = stat.isFile() ? `file ${fileDigests.get(entry)}` : specialContent(place, stat);
+    const content = stat.isFile() ? `file ${await digestOf(place, signal)}` : specialContent(place, stat);
     // After the content was read, or the access would be later again.
     if (stat.mtimeMs / 1000 > epochSeconds) lutimesSync(place, epochSeconds, epochSeconds);
     hash.update(
@@ -70,7 +66,7 @@ export async function sealTree(
       await turn();
     }
   }
-  return { digest: hash.digest("hex"), contentDigest: contentHash.digest("hex"), bytes, fileDigests };
+  return { digest: hash.digest("hex"), contentDigest: contentHash.digest("hex"), bytes };
 }
 
 /** An account without a password has the day of the build as the date of its last password (shadow(5)). */

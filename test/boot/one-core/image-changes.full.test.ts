@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
-import { leftOut } from "../../../server/nodes/image/squashfs/pack.ts";
+import { leftOut } from "../../../server/nodes/image/squashfs.ts";
 import { createImageCatalog } from "../../../server/nodes/image/versions.ts";
 import { buildPackage } from "../../support/images/apt-repository.ts";
 import { bootLab, expectSuccess } from "../../support/lab/boot-lab.ts";

@@ -18,7 +18,6 @@ import { describeFiles } from "../inputs.ts";
 import { type Manifest, versionFiles } from "../manifest.ts";
 import { isOldNode } from "../node-binary.ts";
 import { previousVersion } from "../recipe.ts";
-import { readRootFile } from "../root-file.ts";
 import { createImageCatalog, manifestOf } from "../versions.ts";
 import { copyRoot } from "../workspace.ts";
 
@@ -60,8 +59,6 @@ export async function deriveImage(derivation: Derivation, options: DeriveOptions
     chmodSync(workspace, 0o700);
     onProgress({ phase: `copying ${referenceOf(parent)}`, percent: 0 });
     const tree = new Tree(path.join(workspace, versionFiles.root));
-    // This process would otherwise only wait for the copy and the package manager.
-    using parentRootFile = readRootFile(parent, options.signal);
     await copyRoot(parent, tree.root, options.signal);
     let node = await separateRuntime(tree, manifest.node, options);
     if (upgrades && isOldNode(node)) node = await replaceRuntime(tree, node, options);
@@ -104,7 +101,6 @@ export async function deriveImage(derivation: Derivation, options: DeriveOptions
         ...options,
         onProgress,
         parent,
-        parentRootFile,
         edit,
         init: resolveInside(base.root, systemdInit) === undefined ? "/sbin/init" : systemdInit,
         // File times are kept, because Python compares them with those of its compiled files.

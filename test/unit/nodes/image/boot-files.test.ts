@@ -13,7 +13,7 @@ import {
 } from "../../../../server/nodes/image/boot-files.ts";
 import { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
 import { commonInitrdPlace } from "../../../../server/nodes/image/initrd/initrd.ts";
-import { packSquashfs } from "../../../../server/nodes/image/squashfs/pack.ts";
+import { packSquashfs } from "../../../../server/nodes/image/squashfs.ts";
 import { commonImageFiles } from "../../../../server/paths.ts";
 import { temporaryDirectory } from "../../../support/general/temporary.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync, statSync, truncateSync } from "node:fs";
+import { readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { execa } from "execa";
@@ -7,6 +7,7 @@ import type { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
 import { initrdFeaturesPlace } from "../../../../server/nodes/image/initrd/initrd.ts";
 import { onlyKernel } from "../../../../server/nodes/image/initrd/kernel.ts";
 import { createRootFile } from "../../../../server/nodes/image/root-file.ts";
+import { packSquashfs } from "../../../../server/nodes/image/squashfs.ts";
 import { findDamage } from "../../../../server/nodes/image/verity.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { fakeSystem } from "../../../support/images/fake-system.ts";
@@ -24,7 +25,6 @@ async function pack(t: TestContext, tree: Tree) {
     signal: t.signal,
     environment: process.env,
     log,
-    fileDigests: new Map(),
   };
   return { ...(await createRootFile(tree, onlyKernel(tree), file, options)), file, warnings };
 }
@@ -57,6 +57,22 @@ test("an image whose kernel or initrd cannot use dm-verity gets no hash tree, an
   const noModule = await pack(t, tree);
   assert.equal(noModule.verity, undefined);
   assert.match(noModule.warnings.join(), /has no module dm-verity/);
+});
+
+test("a file that mksquashfs cannot read is an error, and not an empty file", async (t) => {
+  const tree = fakeSystem(t);
+  tree.write("/opt/closed", "text");
+  tree.setMode("/opt/closed", 0);
+  const directory = temporaryDirectory(t);
+  // Without its capabilities, root cannot read the file either.
+  const prefix = process.getuid?.() === 0 ? "setpriv --bounding-set=-all --inh-caps=-all" : "";
+  const script = `#!/bin/sh\nPATH='${process.env.PATH}' exec ${prefix} mksquashfs "$@"\n`;
+  writeFileSync(join(directory, "mksquashfs"), script, { mode: 0o755 });
+  const job = { root: tree.root, file: join(directory, "squashfs"), first: [], epochSeconds: 0, zstd: true };
+  await assert.rejects(
+    packSquashfs({ ...job, signal: t.signal, environment: { PATH: directory } }),
+    /Failed to read file .*opt\/closed/,
+  );
 });
 
 test("the head finds a changed byte anywhere in a root file, and a missing end", async (t) => {

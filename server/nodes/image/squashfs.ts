@@ -1,10 +1,10 @@
 import { writeFileSync } from "node:fs";
 import path from "node:path";
-import { scratchDirectory } from "../../../../common/remove-tree.ts";
-import { AppError, errnoOf } from "../../../base/lib/errors.ts";
-import { execa } from "../../../base/os/execa.ts";
-import { notInstalled } from "../../../base/os/system-packages.ts";
-import { lastWords } from "../failure.ts";
+import { scratchDirectory } from "../../../common/remove-tree.ts";
+import { AppError, errnoOf } from "../../base/lib/errors.ts";
+import { execa } from "../../base/os/execa.ts";
+import { notInstalled } from "../../base/os/system-packages.ts";
+import { lastWords } from "./failure.ts";
 
 export type SquashfsJob = {
   /** A sealed tree. */
@@ -12,7 +12,7 @@ export type SquashfsJob = {
   file: string;
   /** Relative paths of the files to store first, in this order. Small files share blocks, so a node that reads these fetches fewer others. */
   first: readonly string[];
-  /** Of the file system itself: the same tree is the same bytes. */
+  /** The time of the file system itself. It is fixed so that the same tree gives the same bytes. */
   epochSeconds: number;
   /** False for a kernel that cannot read zstd, such as that of Enterprise Linux 8. */
   zstd: boolean;
@@ -28,9 +28,6 @@ export const leftOut = [
   "usr/lib/firmware/intel-ucode",
   "usr/lib/firmware/amd-ucode",
 ];
-
-/** The block size of mksquashfs. */
-export const blockBytes = 128 * 1024;
 
 /** The limit of a priority in a sort file. Other files have priority 0. */
 const highestPriority = 32_767;
@@ -49,7 +46,7 @@ export async function packSquashfs(job: SquashfsJob): Promise<void> {
     sortFile,
     ...(job.zstd ? ["-comp", "zstd", "-Xcompression-level", "9"] : ["-comp", "gzip"]),
     "-b",
-    String(blockBytes),
+    "128K",
     "-noappend",
     // By default, a file that cannot be read becomes an empty one, and the exit status is 0.
     "-exit-on-error",
