@@ -1,34 +1,29 @@
 /**
  * A delta turns the content that a node has, the base, into the one that it should have. Part of the contract (contract.ts).
  *
- * It is the SHA-256 of the result, followed by instructions that are compressed with Zstandard. Each instruction is:
- *
- *     offset in the base, number of bytes to copy from there, number of new bytes (32 bits each, big-endian), the new bytes
- *
- * A delta from the empty base is the whole content, compressed.
+ * It is the SHA-256 of the result, followed by the result, compressed by Zstandard with the base as its dictionary.
+ * A delta from the empty base is thus the whole content, compressed.
  */
 import { hash } from "node:crypto";
 
 export const deltaDigestBytes = 32;
-export const instructionBytes = 12;
+
+/** Neither a base nor a result is larger. */
+export const maxDeltaContentBytes = 64 * 1024 * 1024;
 
 /** Returns the result of a delta, or undefined if the delta is damaged or was made for another base. */
-export function applyDelta(delta: Buffer, base: Uint8Array = new Uint8Array()): Buffer | undefined {
-  const parts: Uint8Array[] = [];
+export function applyDelta(delta: Buffer, base?: Uint8Array): Buffer | undefined {
   try {
-    const instructions = decompress(delta.subarray(deltaDigestBytes));
-    for (let at = 0; at < instructions.length;) {
-      const offset = instructions.readUInt32BE(at);
-      const copied = instructions.readUInt32BE(at + 4);
-      const added = instructions.readUInt32BE(at + 8);
-      at += instructionBytes;
-      parts.push(base.subarray(offset, offset + copied), instructions.subarray(at, (at += added)));
-    }
+    const result = decompress(delta.subarray(deltaDigestBytes), base);
+    return hash("sha256", result, "buffer").equals(delta.subarray(0, deltaDigestBytes)) ? result : undefined;
   } catch {
     return undefined;
   }
-  const result = Buffer.concat(parts);
-  return hash("sha256", result, "buffer").equals(delta.subarray(0, deltaDigestBytes)) ? result : undefined;
+}
+
+/** Zstandard would parse a base that begins with the magic number of its own dictionaries, so a zero byte comes first. */
+export function dictionaryOf(base: Uint8Array = new Uint8Array()): Buffer {
+  return Buffer.concat([Buffer.alloc(1), base]);
 }
 
 /** Returns the name by which a client refers to the result of a delta. Only its leading SHA-256 is read. */
@@ -37,6 +32,7 @@ export function resultDigest(delta: Buffer): string {
 }
 
 /** Decompresses Zstandard. The module is loaded on first use, so that it does not delay the start of an agent. */
-export function decompress(bytes: Uint8Array): Buffer {
-  return process.getBuiltinModule("node:zlib").zstdDecompressSync(bytes);
+export function decompress(bytes: Uint8Array, base?: Uint8Array): Buffer {
+  const options = { dictionary: dictionaryOf(base), maxOutputLength: maxDeltaContentBytes };
+  return process.getBuiltinModule("node:zlib").zstdDecompressSync(bytes, options);
 }

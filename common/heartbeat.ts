@@ -11,7 +11,7 @@
  */
 import { timingSafeEqual } from "node:crypto";
 import type { Load } from "./contract.ts";
-import type { KeyedDigest } from "./keyed-digest.ts";
+import { keyedDigest } from "./keyed-digest.ts";
 
 export const heartbeatsHeader = "Provision-Heartbeats";
 
@@ -26,9 +26,9 @@ export type Heartbeat = {
   load: Load;
   /** Replaces `updates.version` of that report. */
   filesVersion?: string | undefined;
-  /** The version of the member list that the head announced last. Agents up to 0.7.0 omit it. */
-  membersVersion?: string | undefined;
-  /** The node's wall clock, for the health check `clock`. Absent if the agent is from a release without health checks. */
+  /** This requests a delta (delta.ts) from that version of the member list, which the head announced last. */
+  membersBase?: string | undefined;
+  /** The node's wall clock, for the health check `clock`. */
   clockMs?: number | undefined;
 };
 
@@ -60,7 +60,7 @@ export function encodeDatagram(
   kind: Kind,
   nodeId: number,
   message: Heartbeat | HeartbeatReply,
-  key: KeyedDigest,
+  key: string,
 ): Buffer {
   const json = JSON.stringify(message);
   const end = headerBytes + Buffer.byteLength(json);
@@ -78,7 +78,7 @@ export function claimedNodeId(bytes: Buffer): number | undefined {
 }
 
 /** Returns the parsed JSON of an authentic datagram of this kind, and otherwise undefined. */
-export function decodeDatagram(kind: Kind, bytes: Buffer, key: KeyedDigest): unknown {
+export function decodeDatagram(kind: Kind, bytes: Buffer, key: string): unknown {
   if (claimedNodeId(bytes) === undefined || bytes[0] !== kinds[kind]) return undefined;
   const end = bytes.length - tagBytes;
   if (!timingSafeEqual(tagOf(bytes.subarray(0, end), key), bytes.subarray(end))) return undefined;
@@ -89,6 +89,6 @@ export function decodeDatagram(kind: Kind, bytes: Buffer, key: KeyedDigest): unk
   }
 }
 
-function tagOf(bytes: Buffer, key: KeyedDigest): Buffer {
-  return Buffer.from(key.of(bytes).slice(0, 2 * tagBytes), "hex");
+function tagOf(bytes: Buffer, key: string): Buffer {
+  return Buffer.from(keyedDigest(key, bytes).slice(0, 2 * tagBytes), "hex");
 }

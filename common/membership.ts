@@ -52,31 +52,37 @@ export type Membership = {
 };
 
 /**
- * The response to `GET /members?have=DIGEST`. Without the query, and from heads up to 0.7.0, the response is the `Membership`.
- * `delta` (delta.ts, in Base64) leads to the list's text from the one whose `resultDigest` is `have`, or from nothing if the head lacks it.
+ * The response to `GET /members?base=DIGEST`. Without that query, the response is the whole `Membership`.
+ * `delta` (delta.ts, in Base64) leads to the list's text from the one whose `resultDigest` is `base`, or from nothing if the head lacks it.
  * `boots` has the ID and the boot of each member that has booted since the head made that text.
  */
-export type MemberListDelta = {
+export type MemberListDelta = Pick<Membership, "keys"> & {
   delta: string;
   boots: readonly (readonly [number, number])[];
 };
 
-/** Returns the text that deltas apply to. The boots are apart from the members, because all can change between two versions. */
-export function memberListText({ keys, members, ...rest }: Membership): string {
-  // A delta copies whole lines, so a line break follows every few boots.
-  const boots = members.map(({ id, boot }) => (id % 8 === 0 ? `${boot}\n` : boot));
+/**
+ * Returns the text that deltas apply to. It has no keys, because a delta may repeat any part of it. The boots are apart from the members,
+ * because all can change between two versions.
+ */
+export function memberListText({ keys: _keys, members, ...rest }: Membership): string {
   const withoutBoots = members.map(({ boot: _boot, ...member }) => member);
-  // The keys come first, so that a delta copies them if they are unchanged.
-  return `[${JSON.stringify({ keys, ...rest, members: withoutBoots })},[${boots.join(",")}]]`;
+  return JSON.stringify([{ ...rest, members: withoutBoots }, members.map(({ boot }) => boot)]);
 }
 
-export function parseMemberList(text: string, laterBoots: MemberListDelta["boots"]): Membership {
-  const [list, boots] = JSON.parse(text) as [Omit<Membership, "members"> & { members: Member[] }, number[]];
+export function parseMemberList(
+  text: string,
+  { keys, boots: laterBoots }: Omit<MemberListDelta, "delta">,
+): Membership {
+  const [list, boots] = JSON.parse(text) as [
+    Omit<Membership, "members" | "keys"> & { members: Member[] },
+    number[],
+  ];
   const later = new Map(laterBoots);
   const members = list.members.map((member, at) =>
     Object.assign(member, { boot: later.get(member.id) ?? boots[at] ?? 0 }),
   );
-  return { ...list, members };
+  return { ...list, keys, members };
 }
 
 export const maxGossipSlowdown = 8;

@@ -5,7 +5,7 @@
  * heartbeats. The text is the Base64 of: nonce (12 bytes) | tag (16 bytes) | encrypted delta.
  */
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
-import type { KeyedDigest } from "./keyed-digest.ts";
+import { keyedDigest } from "./keyed-digest.ts";
 
 const nonceBytes = 12;
 const tagEnd = nonceBytes + 16;
@@ -13,7 +13,7 @@ const tagEnd = nonceBytes + 16;
 /** With a delta of this size, the reply still fits into one Ethernet frame. */
 export const maxSealedDeltaBytes = 900;
 
-export function sealDelta(delta: Buffer, key: KeyedDigest): string {
+export function sealDelta(delta: Buffer, key: string): string {
   const nonce = randomBytes(nonceBytes);
   const cipher = createCipheriv("aes-256-gcm", cipherKey(key), nonce);
   const encrypted = Buffer.concat([cipher.update(delta), cipher.final()]);
@@ -21,7 +21,7 @@ export function sealDelta(delta: Buffer, key: KeyedDigest): string {
 }
 
 /** Returns undefined if the text was not sealed with this key. */
-export function openDelta(sealed: string, key: KeyedDigest): Buffer | undefined {
+export function openDelta(sealed: string, key: string): Buffer | undefined {
   try {
     const bytes = Buffer.from(sealed, "base64");
     const decipher = createDecipheriv("aes-256-gcm", cipherKey(key), bytes.subarray(0, nonceBytes));
@@ -33,6 +33,6 @@ export function openDelta(sealed: string, key: KeyedDigest): Buffer | undefined 
 }
 
 /** Every datagram begins with a control character, so none has this value as its HMAC. */
-function cipherKey(key: KeyedDigest): Buffer {
-  return Buffer.from(key.of("member list"), "hex");
+function cipherKey(key: string): Buffer {
+  return Buffer.from(keyedDigest(key, "member list"), "hex");
 }

@@ -9,8 +9,7 @@
  *     agent: UpdateRequest as one line of JSON
  *     head:  UpdateHeader as one line of JSON, then the bytes of each of its `contents`
  *
- * If the request has `deltas`, the line is a `PackedHeader` instead, and the UpdateHeader follows it, compressed with Zstandard.
- * Heads up to 0.7.0 ignore `deltas`.
+ * If the request has `zstd`, the line is a `PackedHeader` instead, and the UpdateHeader follows it, compressed with Zstandard.
  */
 import type { AccountClash, AddedAccounts } from "./accounts.ts";
 
@@ -48,8 +47,8 @@ export type Manifest = {
   keep: readonly string[];
 };
 
-/** `have`: the digests of the files that the node has. `deltas`: the agent accepts deltas (delta.ts). */
-export type UpdateRequest = { have: readonly string[]; deltas?: boolean | undefined };
+/** `have`: the digests of the files that the node has. `zstd`: the agent accepts deltas (delta.ts), and otherwise gets whole contents. */
+export type UpdateRequest = { have: readonly string[]; zstd?: boolean | undefined };
 
 /** With `isDelta`, the bytes are a delta from the node's file with the digest `base`, or from nothing. */
 export type SentContent = { digest: string; bytes: number; isDelta?: true; base?: string | undefined };

@@ -1,9 +1,8 @@
 import { entryBytes, isEntry } from "./entry.ts";
-import { hmacSha256 } from "./mac.ts";
 import { countPacked, packEntries, unpackEntries } from "./packing.ts";
 
 // Not an `import`, because importing evaluates every export of the module and slows startup (see session/head-client.ts).
-const { timingSafeEqual } = process.getBuiltinModule("node:crypto");
+const { createHmac, timingSafeEqual } = process.getBuiltinModule("node:crypto");
 
 /** A shared key that authenticates the messages between members. */
 export type GossipKey = { id: number; secret: Uint8Array };
@@ -123,8 +122,12 @@ export function encodeMessage(message: GossipMessage, key: GossipKey): Buffer {
   bytes.set(body, headerBytes);
   for (const [index, verdict] of message.verdicts.entries())
     writeVerdict(bytes, verdictsAt + index * verdictBytes, verdict);
-  bytes.write(hmacSha256(key.secret, bytes.subarray(0, tagAt)), tagAt, tagBytes, "latin1");
+  bytes.set(tagOf(bytes.subarray(0, tagAt), key), tagAt);
   return bytes;
+}
+
+function tagOf(bytes: Buffer, { secret }: GossipKey): Buffer {
+  return createHmac("sha256", secret).update(bytes).digest().subarray(0, tagBytes);
 }
 
 /** Authenticates and decodes a message. The returned `entries` may share memory with `bytes`. @throws DecodeError */
@@ -135,7 +138,7 @@ export function decodeMessage(bytes: Buffer, keys: readonly GossipKey[]): Gossip
   const keyId = bytes.readUInt32BE(2);
   const key = keys.find(({ id }) => id === keyId);
   if (key === undefined) throw new DecodeError("key", 2);
-  const tag = Buffer.from(hmacSha256(key.secret, bytes.subarray(0, tagAt)).slice(0, tagBytes), "latin1");
+  const tag = tagOf(bytes.subarray(0, tagAt), key);
   if (!timingSafeEqual(tag, bytes.subarray(tagAt))) throw new DecodeError("forged", tagAt);
   const flags = bytes.readUInt8(1);
   if (flags > answerFlag) throw new DecodeError("flags", 1);

@@ -101,9 +101,7 @@ export class Joining {
     const { privateKey, publicKey } = this.#openKey(secret);
     const kept = members.own?.key === privateKey && { boot: members.own.boot };
     const request = { publicKey, architecture: ownArchitecture, ...kept };
-    let answer = await head.post("/certificate", secret, request);
-    // A head of version 0.2.0 or earlier rejects a request with the architecture.
-    if (answer.status === 400) answer = await head.post("/certificate", secret, { publicKey });
+    const answer = await head.post("/certificate", secret, request);
     const { certificate, authority } = parsed(answer, "/certificate") as CertificateResponse;
     const identity = readIdentity(new X509Certificate(certificate).subjectAltName);
     if (identity === undefined)

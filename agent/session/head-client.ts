@@ -7,7 +7,6 @@ import { heartbeatsHeader } from "../../common/heartbeat.ts";
 import { membersHeader } from "../../common/membership.ts";
 import { taskHeader } from "../../common/tasks.ts";
 import { updatesHeader } from "../../common/updates.ts";
-import { olderForms } from "./older-heads.ts";
 
 // Not by `import`, which reads every export of node:http and with WebSocket loads all of undici: 57 ms in place of 5 on a
 // desktop processor, and ten times that on an emulated one. For the same reason this is no fetch.
@@ -18,7 +17,7 @@ export type HeadClient = {
   /**
    * Posts JSON below the node's URL. Rejects when there is no response within `limitMs`, the connection fails or `signal`
    * aborts. Sent a second time when a kept connection turns out to be closed:
-   * every request of the contract may be repeated. A request that the head finds malformed is repeated in the forms of older releases.
+   * every request of the contract may be repeated.
    */
   post: (path: string, secret: string, body: object, options?: PostOptions) => Promise<HeadResponse>;
   /** The same without a body to send. */
@@ -103,16 +102,8 @@ export function connectHead(url: string, authority?: () => string): HeadClient {
     }
   };
   return {
-    post: async (path, secret, body, options = {}) => {
-      // Every request starts in the current form, so an upgraded head gets all fields at once.
-      let response = await ask(path, secret, { method: "POST", body: JSON.stringify(body) }, options);
-      for (const form of response.status === 400 ? olderForms(path, body) : []) {
-        const next = await ask(path, secret, { method: "POST", body: form }, options);
-        response = { ...next, newConnection: response.newConnection || next.newConnection };
-        if (response.status !== 400) break;
-      }
-      return response;
-    },
+    post: (path, secret, body, options = {}) =>
+      ask(path, secret, { method: "POST", body: JSON.stringify(body) }, options),
     get: (path, secret, options = {}) => ask(path, secret, { method: "GET" }, options),
     close: () => agent.destroy(),
   };

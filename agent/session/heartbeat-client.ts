@@ -5,10 +5,9 @@ import {
   type Heartbeat,
   type HeartbeatReply,
 } from "../../common/heartbeat.ts";
-import type { KeyedDigest } from "../../common/keyed-digest.ts";
 
 /** The node's ID and the key of its heartbeats. */
-export type HeartbeatSender = { nodeId: number; key: KeyedDigest };
+export type HeartbeatSender = { nodeId: number; key: string };
 
 /** Sends heartbeats to the head (common/heartbeat.ts). */
 export type HeartbeatClient = {

@@ -1,6 +1,5 @@
 import { type NodeReport, reportIntervalMs } from "../../common/contract.ts";
 import type { HeartbeatReply } from "../../common/heartbeat.ts";
-import { KeyedDigest } from "../../common/keyed-digest.ts";
 import { openDelta } from "../../common/sealed-delta.ts";
 import type { HeadResponse } from "./head-client.ts";
 import type { HeartbeatClient, HeartbeatSender } from "./heartbeat-client.ts";
@@ -62,7 +61,7 @@ export class Heartbeats {
       this.forget();
       return response.newConnection;
     }
-    const sender = { nodeId: Number(nodeId), key: new KeyedDigest(credentialDigest) };
+    const sender = { nodeId: Number(nodeId), key: credentialDigest };
     const { uptimeSeconds } = report;
     const spreadSeconds = Number(spread) || 0;
     this.#accepted = { sender, run, spreadSeconds, uptimeSeconds, details: detailsOf(report), response };
@@ -136,7 +135,7 @@ export class Heartbeats {
       uptimeSeconds,
       load,
       filesVersion: updates?.version,
-      membersVersion: this.#membersVersion,
+      membersBase: this.#membersVersion,
       clockMs: Date.now(),
     });
     if (reply === undefined) this.#misses += 1;

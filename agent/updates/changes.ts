@@ -1,11 +1,8 @@
 import { constants, promises as fs } from "node:fs";
 import { join } from "node:path";
-import { applyDelta } from "../../common/delta.ts";
+import { applyDelta, maxDeltaContentBytes } from "../../common/delta.ts";
 import type { LiveFile, UpdateRequest } from "../../common/updates.ts";
 import type { Download } from "./download.ts";
-
-/** The head keeps no larger base. */
-const maxBaseBytes = 64 * 1024 * 1024;
 
 /** Downloads an update, and applies its deltas to the `installed` files below `root`. The result has whole contents only. */
 export async function downloadChanges(
@@ -13,7 +10,7 @@ export async function downloadChanges(
   installed: readonly LiveFile[],
   download: (request: UpdateRequest) => Promise<Download>,
 ): Promise<Download> {
-  const update = await download({ have: installed.map(({ digest }) => digest), deltas: true });
+  const update = await download({ have: installed.map(({ digest }) => digest), zstd: true });
   const contents = new Map(update.contents);
   const altered = new Set<LiveFile>();
   for (const { digest, base, delta } of update.deltas ?? []) {
@@ -37,7 +34,7 @@ async function readBase(path: string): Promise<Buffer | undefined> {
       constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
     );
     const stats = await handle.stat();
-    return stats.isFile() && stats.size <= maxBaseBytes ? await handle.readFile() : undefined;
+    return stats.isFile() && stats.size <= maxDeltaContentBytes ? await handle.readFile() : undefined;
   } catch {
     return undefined;
   }

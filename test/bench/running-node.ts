@@ -78,7 +78,7 @@ export function startSharingNode(root: string, overlay: Uint8Array): RunningNode
   const announced = async (_secret: string, wanted: string | undefined): Promise<void> => {
     if (members.own === undefined || wanted === undefined || wanted === version || isBusy) return;
     const access = { url, authority, certificate: members.own.certificate, key: members.own.key };
-    const request = { have: files.map(({ digest }) => digest), deltas: true };
+    const request = { have: files.map(({ digest }) => digest), zstd: true };
     isBusy = true;
     // As in the agent, a failed download is repeated after the next heartbeat.
     const update = await downloadUpdate(access, request, (tls ??= newTlsState(access))).catch(

@@ -9,13 +9,15 @@ const results = new Map<string, List | undefined>();
 /** Stands in for the agent's `MemberListClient`. It sends the same requests, but all nodes share the result of a delta. */
 export class SharedMemberList {
   #last: List | undefined;
+  #keys: Membership["keys"] = [];
 
   current(): Membership | undefined {
     return this.#last?.membership;
   }
 
   async fetch(get: (path: string) => Promise<unknown>): Promise<Membership> {
-    const { delta } = (await get(`/members?have=${this.#last?.digest ?? ""}`)) as MemberListDelta;
+    const { delta, keys } = (await get(`/members?base=${this.#last?.digest ?? ""}`)) as MemberListDelta;
+    this.#keys = keys;
     const list = this.apply(Buffer.from(delta, "base64"));
     if (list === undefined) throw new Error("the member list does not match its digest");
     return list;
@@ -26,7 +28,13 @@ export class SharedMemberList {
     const digest = resultDigest(delta);
     const list = results.getOrInsertComputed(`${this.#last?.digest} ${digest} ${delta.length}`, () => {
       const text = applyDelta(delta, this.#last?.text);
-      return text && { digest, text, membership: parseMemberList(text.toString(), []) };
+      return (
+        text && {
+          digest,
+          text,
+          membership: parseMemberList(text.toString(), { keys: this.#keys, boots: [] }),
+        }
+      );
     });
     this.#last = list ?? this.#last;
     return list && { ...list.membership, members: [] };

@@ -6,7 +6,6 @@ import {
   type HeartbeatOutcome,
 } from "../../../common/heartbeat.ts";
 import { parseKernelRecord } from "../../../common/kernel-messages.ts";
-import { KeyedDigest } from "../../../common/keyed-digest.ts";
 import { maxSealedDeltaBytes, sealDelta } from "../../../common/sealed-delta.ts";
 import type { Clock } from "../../base/lib/clock.ts";
 import type { Registry } from "../../nodes/trust/registry.ts";
@@ -30,8 +29,8 @@ export type HeartbeatServerDeps = {
   clock: Clock;
 };
 
-/** A node's current boot: the digest of its credential, that digest as a key, and the sequence number of its last heartbeat. */
-type Sender = { digest: string; key: KeyedDigest; sequence: number };
+/** A node's current boot: the digest of its credential, which is the key, and the sequence number of its last heartbeat. */
+type Sender = { key: string; sequence: number };
 
 /** Waking up costs more than handling a heartbeat, so the server collects them for this long. */
 const restMs = 50;
@@ -114,24 +113,23 @@ export class HeartbeatServer {
       this.#counters["heartbeats.accepted"] += 1;
       outcome = await nodeReports.heartbeat(node, heartbeat, address);
     }
-    const known = heartbeat.membersVersion;
+    const known = heartbeat.membersBase;
     const isBehind = outcome.next === "current" && known !== undefined && known !== outcome.membersVersion;
     const membersDelta = isBehind ? await this.#membersDelta(known, key) : undefined;
     return encodeDatagram("reply", node.id, { run: this.#run, sequence, ...outcome, membersDelta }, key);
   }
 
   /** A delta in the reply saves the node a request, whose TLS handshake would cost far more than the delta. */
-  async #membersDelta(version: string, key: KeyedDigest): Promise<string | undefined> {
+  async #membersDelta(version: string, key: string): Promise<string | undefined> {
     const { registry, clock } = this.#deps;
     const delta = await registry.memberList.deltaFrom(version, clock.nowMs());
     return delta !== undefined && delta.length <= maxSealedDeltaBytes ? sealDelta(delta, key) : undefined;
   }
 
   #senderOf(node: ClusterNode): Sender | undefined {
-    const digest = this.#deps.credentials.digestOf(node);
-    if (digest === undefined) return undefined;
-    if (this.#senders.get(node.id)?.digest !== digest)
-      this.#senders.set(node.id, { digest, key: new KeyedDigest(digest), sequence: -1 });
+    const key = this.#deps.credentials.digestOf(node);
+    if (key === undefined) return undefined;
+    if (this.#senders.get(node.id)?.key !== key) this.#senders.set(node.id, { key, sequence: -1 });
     return this.#senders.get(node.id);
   }
 

@@ -193,9 +193,9 @@ async function sendMemberList(
 ): Promise<void> {
   authenticateAgent(deps, request);
   const { memberList } = deps.registry;
-  const { have } = request.query;
+  const { base } = request.query;
   const nowMs = deps.clock.nowMs();
-  const list = await (typeof have === "string" ? memberList.since(have, nowMs) : memberList.whole(nowMs));
+  const list = await (typeof base === "string" ? memberList.since(base, nowMs) : memberList.whole(nowMs));
   response.type("json").set("Content-Length", String(list.length));
   // The only failure is a broken connection, after which the agent repeats its request.
   await queue.send([list], response, request.socket).catch(() => undefined);

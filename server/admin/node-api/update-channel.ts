@@ -32,7 +32,7 @@ export type UpdateChannelDeps = {
 
 const requestSchema: z.ZodType<UpdateRequest> = z.object({
   have: z.array(z.string()),
-  deltas: z.boolean().optional(),
+  zstd: z.boolean().optional(),
 });
 const maxRequestLength = 1 << 20;
 const idleLimitMs = 30_000;
@@ -125,19 +125,19 @@ export class UpdateChannel {
     this.#counters[isSent ? "updates.sent" : "updates.failed"] += 1;
   }
 
-  async #response({ manifest, contents }: Update, { have, deltas }: UpdateRequest): Promise<Uint8Array[]> {
+  async #response({ manifest, contents }: Update, { have, zstd }: UpdateRequest): Promise<Uint8Array[]> {
     const known = new Set(have);
     const sent: SentContent[] = [];
     const parts: Uint8Array[] = [];
     for (const [digest, content] of contents) {
       if (known.has(digest)) continue;
-      const made = deltas === true ? await this.#deps.liveUpdates.versions.deltaTo(digest, have) : undefined;
+      const made = zstd === true ? await this.#deps.liveUpdates.versions.deltaTo(digest, have) : undefined;
       if (made === undefined) sent.push({ digest, bytes: content.length });
       else sent.push({ digest, bytes: made.delta.length, isDelta: true, base: made.base });
       parts.push(made?.delta ?? content);
     }
     const header = JSON.stringify({ ...manifest, contents: sent } satisfies UpdateHeader);
-    if (deltas !== true) return [Buffer.from(`${header}\n`), ...parts];
+    if (zstd !== true) return [Buffer.from(`${header}\n`), ...parts];
     const packed = zstdCompressSync(header, { pledgedSrcSize: Buffer.byteLength(header) });
     const line: PackedHeader = { headerBytes: packed.length };
     return [Buffer.from(`${JSON.stringify(line)}\n`), packed, ...parts];

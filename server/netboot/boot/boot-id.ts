@@ -1,5 +1,5 @@
 import { randomBytes, timingSafeEqual } from "node:crypto";
-import type { KeyedDigest } from "../../../common/keyed-digest.ts";
+import { keyedDigest } from "../../../common/keyed-digest.ts";
 
 /**
  * The fields of a boot ID, which identifies one boot of a node in URLs. Its 40 hex digits are the start time in milliseconds since 1970
@@ -10,7 +10,7 @@ export type BootIdFields = { sequence: number; random: string };
 const form = /^(?<body>[0-9a-f]{20})(?<seal>[0-9a-f]{20})$/;
 const bootIdDigits = 40;
 
-export function createBootId(key: KeyedDigest, nodeId: number, { sequence, random }: BootIdFields): string {
+export function createBootId(key: string, nodeId: number, { sequence, random }: BootIdFields): string {
   const body = sequence.toString(16).padStart(12, "0") + random;
   return body + seal(key, nodeId, body);
 }
@@ -21,7 +21,7 @@ export function refusingBootId(nowMs: number): string {
 }
 
 /** Returns true if the boot ID was issued with this key for this node. */
-export function isGenuine(key: KeyedDigest, nodeId: number, text: string): boolean {
+export function isGenuine(key: string, nodeId: number, text: string): boolean {
   const found = form.exec(text)?.groups;
   return found !== undefined && equal(found["seal"] ?? "", seal(key, nodeId, found["body"] ?? ""));
 }
@@ -36,8 +36,8 @@ export function bootIdTimestamp(text: string): number {
 }
 
 /** Returns the boot token: the boot ID followed by an HMAC, which cannot be computed without the key. */
-export function bootToken(key: KeyedDigest, nodeId: number, bootId: string): string {
-  return bootId + key.of(`${nodeId} ${bootId}`);
+export function bootToken(key: string, nodeId: number, bootId: string): string {
+  return bootId + keyedDigest(key, `${nodeId} ${bootId}`);
 }
 
 /** Returns the boot ID in a token, without validating the token. */
@@ -46,13 +46,13 @@ export function bootIdInToken(token: string): string {
 }
 
 /** Returns the boot ID in a token, or undefined if the token is invalid. */
-export function readToken(key: KeyedDigest, nodeId: number, token: string): string | undefined {
+export function readToken(key: string, nodeId: number, token: string): string | undefined {
   const bootId = bootIdInToken(token);
   return equal(token, bootToken(key, nodeId, bootId)) ? bootId : undefined;
 }
 
-function seal(key: KeyedDigest, nodeId: number, body: string): string {
-  return key.of(`number ${nodeId} ${body}`).slice(0, 20);
+function seal(key: string, nodeId: number, body: string): string {
+  return keyedDigest(key, `number ${nodeId} ${body}`).slice(0, 20);
 }
 
 /** Compares two strings in constant time, to prevent timing attacks. */

@@ -3,7 +3,7 @@ import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import type { NodeSecret } from "../../state/model/node-secret.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { createBootId, bootToken, equal, isGenuine, readToken, bootIdTimestamp } from "./boot-id.ts";
-import { KeyedDigest } from "../../../common/keyed-digest.ts";
+import { keyedDigest } from "../../../common/keyed-digest.ts";
 import { type Log, silentLog } from "../../base/lib/log.ts";
 
 export type SecretStore = {
@@ -33,7 +33,7 @@ export class Credentials {
   readonly #secrets = new Map<number, NodeSecret>();
   readonly #spending = new Map<number, Promise<void>>();
   readonly #random = randomDigits();
-  #headKey = new KeyedDigest("");
+  #headKey = "";
 
   constructor(store: SecretStore, log: Log = silentLog) {
     this.#store = store;
@@ -46,7 +46,7 @@ export class Credentials {
   }
 
   async load(): Promise<void> {
-    this.#headKey = new KeyedDigest(await this.#store.headKey(() => randomBytes(32).toString("hex")));
+    this.#headKey = await this.#store.headKey(() => randomBytes(32).toString("hex"));
     for (const secret of await this.#store.load()) this.#secrets.set(secret.nodeId, secret);
   }
 
@@ -57,7 +57,7 @@ export class Credentials {
 
   /** Returns a machine ID that depends only on the head's key and the seed. */
   machineId(seed: string): string {
-    return this.#headKey.of(`machine ${seed}`).slice(0, 32);
+    return keyedDigest(this.#headKey, `machine ${seed}`).slice(0, 32);
   }
 
   /**
@@ -109,7 +109,7 @@ export class Credentials {
 
   /** Returns the marker by which a node recognizes its own disks. It has 64 hex digits and changes only with the head's key. */
   storageMark(machineId: string): string {
-    return this.#headKey.of(`storage ${machineId}`);
+    return keyedDigest(this.#headKey, `storage ${machineId}`);
   }
 
   /**
@@ -117,12 +117,12 @@ export class Credentials {
    * have their own token, because the other one may have been captured.
    */
   logToken({ id, machineId }: ClusterNode, overTls = false): string {
-    return this.#headKey.of(`${overTls ? "tls-logs" : "logs"} ${id} ${machineId}`);
+    return keyedDigest(this.#headKey, `${overTls ? "tls-logs" : "logs"} ${id} ${machineId}`);
   }
 
   /** Returns the secret that is sealed in a TPM's challenge. `subject` names the boot and the TPM. */
   tpmSecret(subject: string): string {
-    return this.#headKey.of(`tpm ${subject}`);
+    return keyedDigest(this.#headKey, `tpm ${subject}`);
   }
 
   /**

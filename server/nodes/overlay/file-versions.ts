@@ -1,3 +1,4 @@
+import { maxDeltaContentBytes } from "../../../common/delta.ts";
 import { type CachedDelta, DeltaCache } from "../../base/lib/delta-cache.ts";
 import type { Update } from "./files/manifest.ts";
 import type { OverlayFile } from "./files/overlay-file.ts";
@@ -15,7 +16,8 @@ export class FileVersions {
     const secrets = new Set(overlay.filter(({ secret }) => secret).map(({ path }) => path));
     for (const { path, digest } of manifest.files) {
       const content = contents.get(digest);
-      if (content !== undefined && content.length >= minBytes && !secrets.has(path))
+      if (content === undefined || secrets.has(path)) continue;
+      if (content.length >= minBytes && content.length <= maxDeltaContentBytes)
         this.#cache.keep(path, digest, content);
     }
   }

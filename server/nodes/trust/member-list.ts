@@ -43,7 +43,7 @@ export class MemberList {
         .filter(({ boot }, at) => boot !== snapshot.boots[at])
         .map(({ id, boot }) => [id, boot] as const);
       // The responses are kept by their delta, so the cache of deltas also bounds their memory.
-      return { snapshot, boots, responses: new WeakMap<Buffer, Buffer>() };
+      return { snapshot, keys: membership.keys, boots, responses: new WeakMap<Buffer, Buffer>() };
     },
   });
 
@@ -51,24 +51,24 @@ export class MemberList {
     this.#registry = registry;
   }
 
-  /** Returns the whole list as JSON, which agents up to 0.7.0 expect. */
+  /** Returns the whole list as JSON, for an agent that requests no delta. */
   async whole(nowMs: number): Promise<Buffer> {
     return this.#json(await this.#membership(nowMs));
   }
 
   /** Returns a `MemberListDelta` as JSON, for an agent whose list has the digest `have`. */
   async since(have: string, nowMs: number): Promise<Buffer> {
-    const { snapshot, boots, responses } = this.#withLaterBoots(await this.#membership(nowMs));
+    const { snapshot, keys, boots, responses } = this.#withLaterBoots(await this.#membership(nowMs));
     const { delta } = await this.#delta(snapshot, have);
     return responses.getOrInsertComputed(delta, () => {
-      const response: MemberListDelta = { delta: delta.toString("base64"), boots };
+      const response: MemberListDelta = { delta: delta.toString("base64"), keys, boots };
       return Buffer.from(JSON.stringify(response));
     });
   }
 
   /**
-   * Returns the delta from a recent version to the current list, or undefined if the agent must use `since`. It never contains a
-   * gossip key: a heartbeat proves only the digest of a credential, which every backup has.
+   * Returns the delta from a recent version to the current list, or undefined if the agent must use `since`. A new gossip key
+   * needs that, because a heartbeat proves only the digest of a credential, which every backup has.
    */
   async deltaFrom(version: string, nowMs: number): Promise<Buffer | undefined> {
     const have = this.#recent.get(version);

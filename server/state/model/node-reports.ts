@@ -294,7 +294,7 @@ export const heartbeatSchema: z.ZodType<Heartbeat> = z.object({
   uptimeSeconds: size,
   load: loadSchema,
   filesVersion: word.optional(),
-  membersVersion: word.optional(),
+  membersBase: word.optional(),
   clockMs: z.number().optional(),
 });
 

@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { claimedNodeId, decodeDatagram, encodeDatagram } from "../../../common/heartbeat.ts";
-import { KeyedDigest } from "../../../common/keyed-digest.ts";
 import { heartbeatSchema } from "../../../server/state/model/node-reports.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const secret = "0".repeat(64);
-const key = new KeyedDigest(secret);
-const otherKey = new KeyedDigest("1".repeat(64));
+const key = secret;
+const otherKey = "1".repeat(64);
 const tagBytes = 16;
 
 const load = {

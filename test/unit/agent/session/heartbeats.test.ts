@@ -11,7 +11,6 @@ import { connectHeartbeats } from "../../../../agent/session/heartbeat-client.ts
 import { MemberListClient } from "../../../../agent/membership/member-list.ts";
 import { lostAfterMs, type NodeProblem, type NodeReport } from "../../../../common/contract.ts";
 import { encodeDatagram, type Heartbeat } from "../../../../common/heartbeat.ts";
-import { KeyedDigest } from "../../../../common/keyed-digest.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
 import { changedRules } from "../../../../server/state/model/job-rules.ts";
 import { openBootRack } from "../../../support/netboot/boot-rack.ts";
@@ -105,7 +104,7 @@ async function scene(t: TestContext) {
 
   const { secret } = JSON.parse(readFileSync(credentialFile, "utf8")) as { secret: string };
   const datagramOf = (heartbeat: Heartbeat, key = hash("sha256", secret)): Buffer =>
-    encodeDatagram("heartbeat", node.id, heartbeat, new KeyedDigest(key));
+    encodeDatagram("heartbeat", node.id, heartbeat, key);
   const status = () => head.rack.tracker.statusOf(node);
   return { head, node, agent, rounds, restart, datagramOf, status };
 }

@@ -54,7 +54,7 @@ test("the head keeps no version of a secret for deltas", async (t) => {
     "files./etc/key.secret=true",
     `files./etc/table.content=${text}`,
   );
-  const { files, deltas = [] } = await downloadUpdate((await boot()).access, { have: [], deltas: true });
+  const { files, deltas = [] } = await downloadUpdate((await boot()).access, { have: [], zstd: true });
   const paths = deltas.map(({ digest }) => files.find((file) => file.digest === digest)?.path);
   assert.deepEqual(paths, ["/etc/table"]);
 });

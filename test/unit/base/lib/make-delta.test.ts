@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { applyDelta } from "../../../../common/delta.ts";
+import { applyDelta, maxDeltaContentBytes } from "../../../../common/delta.ts";
 import { DeltaCache } from "../../../../server/base/lib/delta-cache.ts";
 import { makeDelta } from "../../../../server/base/lib/make-delta.ts";
 import { seededBytes, seededRandom } from "../../../support/general/seed.ts";
@@ -35,6 +35,21 @@ test("scattered and moved lines cost only their own bytes", async () => {
   );
   const delta = await makeDelta(Buffer.from(changed.join("")), Buffer.from(lines.join("")));
   assert.ok(delta.length < 1000, `${delta.length} bytes`);
+});
+
+test("a change of a large file costs little, also if the file begins like a dictionary of Zstandard", async () => {
+  const base = Buffer.from(seededBytes(3_000_000).toString("hex"));
+  base.writeUInt32LE(0xec_30_a4_37);
+  const content = Buffer.concat([base.subarray(0, 1000), Buffer.from("new"), base.subarray(1000)]);
+  const delta = await makeDelta(content, base);
+  assert.ok(delta.length < 1000, `${delta.length} bytes`);
+  assert.equal(applyDelta(delta, base)?.equals(content), true);
+});
+
+test("a result may have the largest size, but no more", async () => {
+  const content = Buffer.alloc(maxDeltaContentBytes + 1);
+  assert.equal(applyDelta(await makeDelta(content.subarray(1)))?.length, maxDeltaContentBytes);
+  assert.equal(applyDelta(await makeDelta(content)), undefined);
 });
 
 test("another base, or a damaged delta, gives no result", async () => {

@@ -8,7 +8,6 @@ import {
   readToken,
   bootIdTimestamp,
 } from "../../../../server/netboot/boot/boot-id.ts";
-import { KeyedDigest } from "../../../../common/keyed-digest.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { Credentials, type SecretStore } from "../../../../server/netboot/boot/credentials.ts";
 import type { NodeSecret } from "../../../../server/state/model/node-secret.ts";
@@ -186,7 +185,7 @@ test("a boot ID is valid only if it was issued with this head's key for this nod
 });
 
 test("boot IDs and tokens round-trip, and fail verification with another key, node or digit", () => {
-  const [key, other] = [new KeyedDigest("key"), new KeyedDigest("kez")];
+  const [key, other] = ["key", "kez"];
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 47 }), fc.nat(), (sequence, id) => {
       const number = createBootId(key, id, { sequence, random: "01234567" });

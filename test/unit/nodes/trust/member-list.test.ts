@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberListClient } from "../../../../agent/membership/member-list.ts";
-import { decompress, deltaDigestBytes } from "../../../../common/delta.ts";
+import { applyDelta } from "../../../../common/delta.ts";
 import type { Membership } from "../../../../common/membership.ts";
 import { MemberList } from "../../../../server/nodes/trust/member-list.ts";
 
@@ -82,17 +82,17 @@ test("a drain builds the list once, and costs each agent little whenever it has 
 test("the delta for a heartbeat never contains a gossip key", async () => {
   const registry = largeRegistry();
   const head = new MemberList(registry);
-  await head.since("", 0);
+  const text = applyDelta(Buffer.from(JSON.parse(String(await head.since("", 0))).delta, "base64"));
   registry.drain(7);
   const delta = (await head.deltaFrom("0", 0)) as Buffer;
-  assert.ok(!decompress(delta.subarray(deltaDigestBytes)).includes("abab"));
+  assert.equal(applyDelta(delta, text)?.includes("abab"), false);
   assert.equal(await head.deltaFrom("unknown", 0), undefined);
   registry.keys.unshift({ id: 2, key: "cd".repeat(32) });
   registry.drain(8);
   assert.equal(await head.deltaFrom("1", 0), undefined);
 });
 
-test("an older agent gets the whole list with the newest boots", async () => {
+test("an agent that requests no delta gets the whole list with the newest boots", async () => {
   const registry = largeRegistry();
   const head = new MemberList(registry);
   await head.whole(0);
@@ -110,7 +110,7 @@ test("a restarted head sends the whole list, compressed", async () => {
   assert.ok(bytes < 15_000, `${bytes} bytes`);
 });
 
-test("an agent accepts an older head's list, and recovers from a delta that does not match", async () => {
+test("an agent accepts a whole list, and recovers from a delta that does not match", async () => {
   const registry = largeRegistry();
   const head = new MemberList(registry);
   const client = new MemberListClient();
