@@ -13,7 +13,6 @@ import { generateSshHostKey } from "../nodes/overlay/files/ssh-host-key.ts";
 import { newImageConflicts } from "../nodes/overlay/image-conflicts.ts";
 import { fileWarnings } from "../nodes/overlay/file-warnings.ts";
 import { ProgramChecks } from "../nodes/overlay/program-checks.ts";
-import { inSlices } from "../base/lib/steps.ts";
 import { checkSlurmInventory } from "../workload/slurm/inventory-check.ts";
 import type { UseCaseDeps } from "../admin/use-cases/deps.ts";
 import type { BootFiles } from "./boot-files.ts";
@@ -54,7 +53,7 @@ export function createInventory(deps: Deps): Inventory {
     fitErrors: (nodes, proposed) =>
       newFitErrors({ directory, catalog, defaultImage, tracker }, nodes, proposed),
     fileErrors: async (nodes, proposed, warn) => {
-      for (const warning of await inSlices(fileWarnings(nodeFiles, nodes, proposed))) warn(warning);
+      for (const warning of fileWarnings(nodeFiles, nodes, proposed)) warn(warning);
       const conflicts = await newImageConflicts({ directory, catalog, defaultImage }, nodes, proposed);
       return [...conflicts, ...(await programChecks.errors(nodes, proposed, warn))];
     },

@@ -1,4 +1,3 @@
-import { filterInSteps, inSlices } from "../../base/lib/steps.ts";
 import { emptyRange } from "../../state/model/node-range.ts";
 import type { RackNode } from "../use-cases/rack.ts";
 import type { SelectionUseCases } from "../use-cases/selection.ts";
@@ -39,9 +38,7 @@ export async function filterNodes(
       ? []
       : [(node: RackNode) => issuesOf(node).some((each) => issueFilter(each).startsWith(issue))]),
   ];
-  return tests.length === 0
-    ? nodes
-    : inSlices(filterInSteps(nodes, (node) => tests.every((test) => test(node))));
+  return tests.length === 0 ? nodes : nodes.filter((node) => tests.every((test) => test(node)));
 }
 
 /** Returns the nodes in the state that the field `state` names, or all if it is empty. */

@@ -1,5 +1,4 @@
 import { errorLocation, type ValidationError } from "../../base/lib/errors.ts";
-import { atOnce } from "../../base/lib/steps.ts";
 import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { TimeZones } from "../../nodes/overlay/time-zones.ts";
 import type { Config } from "../../state/config/config.ts";
@@ -64,7 +63,7 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
   const files = siteFilesOf(checkout.entries);
   const ofFiles = [
     ...checkout.errors,
-    ...siteFileErrors(files, [...description.groups, ...description.nodes], checkout.definitions),
+    ...(await siteFileErrors(files, [...description.groups, ...description.nodes], checkout.definitions)),
   ];
   report(ofFiles);
   const fileErrors = result.errors.length;
@@ -73,10 +72,10 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
   report(read.errors.filter((error) => !unread.has(errorLocation(error))));
 
   const { view, nodeFiles } = emptyHead(config ?? assumedConfig(description));
-  const tooLarge = atOnce(sizeErrors(description));
+  const tooLarge = sizeErrors(description);
   report(tooLarge, placed);
   if (tooLarge.length > 0) return result;
-  const { target, errors } = atOnce(planTarget(withKnownTimeZones(description, result.notChecked), view));
+  const { target, errors } = planTarget(withKnownTimeZones(description, result.notChecked), view);
   const { directory } = target;
   const concernsAssumedNetwork = ({ path: [, name = ""], message }: ValidationError): boolean => {
     const node = directory.byName(name);
@@ -113,8 +112,8 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
     result.warnings.push(
       ...ineffectiveFiles(description),
       ...laneWarnings(target.added.map((after) => ({ after }))),
-      ...atOnce(localBootWarnings(nodes, directory)),
-      ...(config === undefined ? [] : atOnce(bondWarnings(nodes, directory, config))),
+      ...localBootWarnings(nodes, directory),
+      ...(config === undefined ? [] : bondWarnings(nodes, directory, config)),
     );
   }
   result.notChecked.push(...gapsWithoutHead(description, files, config));
@@ -142,9 +141,7 @@ function concernsUnreadFile({ path }: ValidationError, unread: readonly Validati
 
 /** Returns the templates in use that the checkout lacks for a good reason. Any other missing template is an error. */
 function absentTemplates(directory: Directory, files: SiteFiles, config: Config | undefined): Gap[] {
-  const uses = atOnce(
-    templateUses([directory], secretPathsOf([...directory.groups(), ...directory.nodes()])),
-  );
+  const uses = templateUses([directory], secretPathsOf([...directory.groups(), ...directory.nodes()]));
   const mayBeOnHead =
     config === undefined
       ? !files.keys().some((path) => kindOf(path) === "template")

@@ -1,6 +1,6 @@
+import { mapInSlices } from "../../base/lib/steps.ts";
 import { AppError, type ValidationError } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
-import { atOnce, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import { compileTemplate, templateText } from "../../base/template/engine.ts";
 import { definitionErrors } from "../../nodes/image/definition-errors.ts";
 import { secretTemplateError } from "../../nodes/overlay/files/custom-files.ts";
@@ -22,9 +22,13 @@ import { templateUses } from "./shown-changes.ts";
 type Owners = readonly Pick<Group, "settings">[];
 
 /** Returns the errors of a checkout that can be found without a head or an image. `checkedOut` is the place of its `images.d`. */
-export function siteFileErrors(files: SiteFiles, owners: Owners, checkedOut: string): ValidationError[] {
+export async function siteFileErrors(
+  files: SiteFiles,
+  owners: Owners,
+  checkedOut: string,
+): Promise<ValidationError[]> {
   const errors = layoutErrors(files);
-  return errors.length > 0 ? errors : atOnce(contentErrors(files, owners, checkedOut));
+  return errors.length > 0 ? errors : contentErrors(files, owners, checkedOut);
 }
 
 /** Returns the errors in the paths and the total size. Nothing else may use files that have such errors. */
@@ -40,15 +44,15 @@ export function layoutErrors(files: SiteFiles): ValidationError[] {
   return pathErrors(files);
 }
 
-export function* contentErrors(
+export async function contentErrors(
   files: SiteFiles,
   owners: Owners,
   checkedOut?: string,
-): Steps<ValidationError[]> {
-  const uses = yield* templateUses([{ groups: () => owners, nodes: () => [] }], secretPathsOf(owners));
+): Promise<ValidationError[]> {
+  const uses = templateUses([{ groups: () => owners, nodes: () => [] }], secretPathsOf(owners));
   const templates = [...files.values()].filter(({ path }) => kindOf(path) === "template");
   return [
-    ...(yield* mapInSteps(templates, (entry) => templateErrors(entry, uses.get(entry.path) === true))).flat(),
+    ...(await mapInSlices(templates, (entry) => templateErrors(entry, uses.get(entry.path) === true))).flat(),
     ...slurmFileErrors(files),
     ...imageErrors(files, checkedOut),
   ];

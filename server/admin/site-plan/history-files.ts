@@ -1,5 +1,5 @@
 import { AppError } from "../../base/lib/errors.ts";
-import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import { diffGroup, diffNode } from "../../state/inventory/diff.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { changedFiles } from "../../state/model/file-diffs.ts";
@@ -30,11 +30,9 @@ export async function filesOfChange(
   const nodes = [...stored.values(), ...own.nodes.values(), ...later.nodes.values()].filter(
     (each) => each !== undefined,
   );
-  const secret = await inSlices(hiddenPathsOf([...groups, ...nodes]));
-  const privateFiles = await inSlices(privatePathsOf([...groups, ...nodes]));
-  const uses = await inSlices(
-    templateUses([{ groups: () => groups, nodes: () => nodes }], secret.union(privateFiles)),
-  );
+  const secret = hiddenPathsOf([...groups, ...nodes]);
+  const privateFiles = privatePathsOf([...groups, ...nodes]);
+  const uses = templateUses([{ groups: () => groups, nodes: () => nodes }], secret.union(privateFiles));
   const files = directory.siteFiles();
   return changedFiles({
     privateFiles: [...privateFiles],

@@ -1,6 +1,5 @@
 // A checkout can hold drafts, and files that are meant for another Slurm. An error in those must not block the rest of the site.
 import { errorLocation, type ValidationError } from "../../base/lib/errors.ts";
-import { atOnce } from "../../base/lib/steps.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { imageNameOf } from "../../state/model/image-reference.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
@@ -25,7 +24,7 @@ export function neededItems(directory: Directory, files: SiteFiles, { defaultIma
   const inherited = directory
     .lineage([...new Set(nodes.flatMap(({ groups }) => groups))])
     .map(({ group }) => group);
-  const templates = atOnce(templateUses([{ groups: () => inherited, nodes: () => nodes }], new Set()));
+  const templates = templateUses([{ groups: () => inherited, nodes: () => nodes }], new Set());
   const references = [defaultImage, ...[...inherited, ...nodes].map(({ image }) => image)];
   const images = neededImages(
     references.filter((each) => each !== undefined),

@@ -1,5 +1,4 @@
 import { isUtf8 } from "node:buffer";
-import { eachInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Group } from "../../state/model/node.ts";
 import type { SiteFileChange } from "../../state/model/responses/changes.ts";
 import { hiddenText } from "../../state/model/settings/hidden.ts";
@@ -18,19 +17,19 @@ import { secretKindOf } from "../../state/model/settings/secret-kinds.ts";
 export type TemplateUses = ReadonlyMap<string, boolean>;
 
 /** `secret` has the paths of the nodes' secret files. */
-export function* templateUses(
+export function templateUses(
   directories: readonly Record<"groups" | "nodes", () => readonly Pick<Group, "settings">[]>[],
   secret: ReadonlySet<string>,
-): Steps<TemplateUses> {
+): TemplateUses {
   const uses = new Map<string, boolean>();
   for (const directory of directories) {
-    yield* eachInSteps([...directory.groups(), ...directory.nodes()], ({ settings }) => {
+    for (const { settings } of [...directory.groups(), ...directory.nodes()]) {
       for (const [path, file] of Object.entries(settings?.files ?? {})) {
         if (typeof file?.template !== "string") continue;
         const template = templatePath(file.template);
         uses.set(template, uses.get(template) === true || secret.has(path));
       }
-    });
+    }
   }
   return uses;
 }

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { foldNames } from "../../../common/fold-names.ts";
 import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
-import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Config } from "../../state/config/config.ts";
 import { contentError } from "../../state/inventory/file/source-content.ts";
 import type { Target } from "../../state/inventory/target.ts";
@@ -63,9 +63,7 @@ export class SitePlanner {
     const { config, directory } = this.#deps;
     const entries = [...directory.siteFiles().values()];
     const inEffect = new Set(entriesInEffect(config, directory.siteFiles(), () => true));
-    const uses = await inSlices(
-      templateUses([directory], secretPathsOf([...directory.groups(), ...directory.nodes()])),
-    );
+    const uses = templateUses([directory], secretPathsOf([...directory.groups(), ...directory.nodes()]));
     const hasPassword = (entry: SiteEntry, text = bytesOf(entry).toString()): boolean =>
       kindOf(entry.path) === "slurm" && withoutPasswords(text) !== text;
     return {
@@ -147,9 +145,7 @@ export class SitePlanner {
     const { config, catalog, slurm: cluster } = this.#deps;
     const paths = changes.map(({ path }) => path);
     const errors =
-      paths.length === 0
-        ? []
-        : await inSlices(contentErrors(files, [...proposed.groups(), ...proposed.nodes()]));
+      paths.length === 0 ? [] : await contentErrors(files, [...proposed.groups(), ...proposed.nodes()]);
     const isSound = (kind: string): boolean => errors.every(({ source = "" }) => kindOf(source) !== kind);
     const ofSlurm = paths.filter((path) => kindOf(path) === "slurm");
     // An unchanged slurm.conf may have been applied before an image could check it.
@@ -182,7 +178,7 @@ export class SitePlanner {
     review: SiteReview,
   ): Promise<PlanResponse> {
     const directories = changes.length === 0 ? [] : [this.#deps.directory, target.directory];
-    const uses = await inSlices(templateUses(directories, target.secret.union(new Set(answer.privateFiles))));
+    const uses = templateUses(directories, target.secret.union(new Set(answer.privateFiles)));
     const warnings = [...(answer.warnings ?? []), ...review.warnings];
     const remaining = this.#remaining(answer, review);
     const { config, slurm } = this.#deps;

@@ -1,4 +1,3 @@
-import { inSlices, type Steps } from "../../base/lib/steps.ts";
 import { type Change, noChange } from "../../state/inventory/change.ts";
 import { allFiles, isEmptyDiff } from "../../state/inventory/diff.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
@@ -23,29 +22,24 @@ export async function describeAndCommit(
   change: Change,
   { directory, dryRun, author, warnings = [] }: Options,
 ): Promise<Omit<ChangeResult, "changed" | "unchanged" | "failed">> {
-  const differences = await inSlices(differencesOf(change, allFiles));
+  const differences = differencesOf(change, allFiles);
   const changes = [...differences.groups, ...differences.nodes, ...(differences.services ?? [])];
   const hasEffect = !changes.every(isEmptyDiff);
-  const allEffects = await inSlices(effectsOf(hasEffect ? change : noChange, directory, inventory.isUp));
+  const allEffects = effectsOf(hasEffect ? change : noChange, directory, inventory.isUp);
   const effects = withLiveUpdates(allEffects);
   // Only a dry run shows the content of files, so that it does not end up in the log of a script that stores them.
   const showsFiles = dryRun && changes.some(({ values }) => values.some(isFileContent));
-  const lines = await inSlices(
-    showsFiles
-      ? linesWithDiffs(change, directory, effects)
-      : planLines(hasEffect ? { ...differences, ...effects } : {}),
-  );
+  const lines = showsFiles
+    ? linesWithDiffs(change, directory, effects)
+    : planLines(hasEffect ? { ...differences, ...effects } : {});
   if (!dryRun && changes.length > 0) await inventory.commit(change, lines, author);
   if (warnings.length === 0) return { dryRun, lines, changes, ...effects };
   return { dryRun, lines, warnings, changes, ...effects };
 }
 
-function* linesWithDiffs(change: Change, directory: Directory, effects: ShownChange): Steps<string[]> {
+function linesWithDiffs(change: Change, directory: Directory, effects: ShownChange): string[] {
   const saved = [...change.savedGroups, ...change.updated].map(({ after }) => after);
   const owners = [...directory.groups(), ...directory.nodes(), ...change.added, ...saved];
-  const differences = yield* differencesOf(change, yield* hiddenPathsOf(owners));
-  return yield* planLines(
-    { ...differences, ...effects },
-    new FileDiffs([...(yield* privatePathsOf(owners))]),
-  );
+  const differences = differencesOf(change, hiddenPathsOf(owners));
+  return planLines({ ...differences, ...effects }, new FileDiffs([...privatePathsOf(owners)]));
 }

@@ -3,7 +3,7 @@ import { warningsAfterChange } from "../../workload/balancer/change-warnings.ts"
 import type { Frontend } from "../../workload/balancer/frontend.ts";
 import type { InventoryView } from "../../state/inventory/change.ts";
 import { readClusterAside } from "../../state/inventory/file/read-aside.ts";
-import { writeClusterInSteps } from "../../state/inventory/file/write-cluster.ts";
+import { writeClusterInSlices } from "../../state/inventory/file/write-cluster.ts";
 import { type Described, describeFormer, type ReadDescription } from "../../state/inventory/former.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
 import { identityWarnings, machineWarnings } from "../../state/inventory/machines.ts";
@@ -24,7 +24,7 @@ import { sizeErrors } from "../../state/inventory/validate/size.ts";
 import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { ineffectiveFiles } from "../../state/inventory/validate/ineffective-files.ts";
 import { AppError, formatError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
-import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import { type Caller, hasRole } from "../../state/model/access.ts";
 import { planLines } from "../../state/model/plan-text.ts";
 import type {
@@ -115,14 +115,12 @@ export class ClusterUseCases {
 
   /** Returns the inventory as a cluster file. */
   async export(options: { secrets: boolean }): Promise<string> {
-    return inSlices(
-      writeClusterInSteps(await this.#inventory.exclusive(() => this.#inventory.describe()), options),
-    );
+    return writeClusterInSlices(await this.#inventory.exclusive(() => this.#inventory.describe()), options);
   }
 
   /** Returns some nodes or a group as a cluster file for `edit`. @throws AppError */
   entries(request: EntriesRequest): Promise<string> {
-    return this.#inventory.exclusive(({ directory }) => inSlices(entriesText(request, directory)));
+    return this.#inventory.exclusive(({ directory }) => entriesText(request, directory));
   }
 
   /** Applies the differences between the result of `entries` and its edited text. @throws AppError */
@@ -247,10 +245,10 @@ export class ClusterUseCases {
       skipped,
     } = draft;
     const proposal = this.#site.propose(siteFiles, skipped);
-    const tooLarge = await inSlices(sizeErrors(description, view.directory));
+    const tooLarge = sizeErrors(description, view.directory);
     if (tooLarge.length > 0) await checkInventory(tooLarge);
     const { target, errors } = await this.#inventory.withFreeAddresses(
-      () => inSlices(planTarget({ ...description, siteFiles: proposal.files }, view)),
+      async () => planTarget({ ...description, siteFiles: proposal.files }, view),
       ({ target: { added, chosenAddresses }, errors }) =>
         errors.length > 0 ? [] : added.flatMap(({ name, ip }) => (chosenAddresses.has(name) ? ip : [])),
     );
@@ -275,13 +273,10 @@ export class ClusterUseCases {
       );
     const check = (found: readonly ValidationError[]): Promise<void> =>
       checkTogether(checkInventory(found), review.errors);
-    const answer = await inSlices(planResponse(target, view.directory, { hash, isUp }));
-    Object.assign(
-      answer,
-      await inSlices(secretChanges(target, view.directory, description.isFormer === true)),
-    );
+    const answer = planResponse(target, view.directory, { hash, isUp });
+    Object.assign(answer, secretChanges(target, view.directory, description.isFormer === true));
     const touched = touchedNodes(target, answer);
-    const unused = await inSlices(localBootWarnings(touched, target.directory));
+    const unused = localBootWarnings(touched, target.directory);
     const allWarnings = [
       ...warnings,
       ...limitErrors(unread).map(skipWarning),
@@ -290,13 +285,13 @@ export class ClusterUseCases {
       ...identityWarnings(target, view),
       ...laneWarnings([...target.added.map((after) => ({ after })), ...target.updated]),
       ...unused,
-      ...(await inSlices(bondWarnings(touched, target.directory, view.site))),
+      ...bondWarnings(touched, target.directory, view.site),
     ];
     await check(await newTemplateErrors(touched, target.directory));
     await check(await this.#inventory.fitErrors(target, (message) => allWarnings.push(message)));
     if (allWarnings.length > 0) answer.warnings = allWarnings;
     const owners = [view.directory, target.directory].flatMap((each) => [...each.groups(), ...each.nodes()]);
-    const privateFiles = (await inSlices(privatePathsOf(owners))).union(new Set(suspects));
+    const privateFiles = privatePathsOf(owners).union(new Set(suspects));
     if (privateFiles.size > 0) answer.privateFiles = [...privateFiles];
     await this.#inventory.checkServers(target);
     const shown = withLiveUpdates(answer);
@@ -336,7 +331,7 @@ export class ClusterUseCases {
     checkPlan(answer, options);
     if (options.dryRun === true || isEmptyPlan(answer)) return answer;
     checkSecrets(answer, target, { force: options.force === true, isRollback: options.isRollback === true });
-    await this.#inventory.commit(target, await inSlices(planLines(answer)), author);
+    await this.#inventory.commit(target, planLines(answer), author);
     if (answer.services !== undefined) await this.#frontend.sync();
     return { ...answer, applied: true, number: this.#inventory.changeNumber };
   }

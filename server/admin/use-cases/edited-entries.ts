@@ -1,7 +1,7 @@
 import { AppError, type ValidationError } from "../../base/lib/errors.ts";
-import { inSlices, mapInSlices, mapInSteps, type Steps } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import { readClusterAside } from "../../state/inventory/file/read-aside.ts";
-import { writeClusterInSteps } from "../../state/inventory/file/write-cluster.ts";
+import { writeClusterInSlices } from "../../state/inventory/file/write-cluster.ts";
 import type { Described, ReadDescription } from "../../state/inventory/former.ts";
 import { describeNode } from "../../state/inventory/merge.ts";
 import { mergeEdit } from "../../state/inventory/merge-edit.ts";
@@ -24,19 +24,19 @@ import { existingGroup } from "./groups.ts";
 // original text with the edited one, and only the differences between them are applied.
 
 /** Returns a range of nodes, or a group, as a cluster file without secrets. @throws AppError */
-export function* entriesText({ range, group }: EntriesRequest, directory: Directory): Steps<string> {
+export async function entriesText({ range, group }: EntriesRequest, directory: Directory): Promise<string> {
   const nodes = range === undefined ? [] : nodesOfRange(range, directory);
   if (range !== undefined && nodes.length === 0) throw new AppError("not-found", `${range} selects no node`);
   const groups =
     group === undefined
       ? []
       : [storedGroup(group, directory) ?? existingGroup(group, directory, `provision add-group ${group}`)];
-  const hidden = yield* hiddenPaths(directory);
+  const hidden = hiddenPaths(directory);
   const description = {
     groups: groups.map((each) => visible(each, hidden)),
-    nodes: yield* mapInSteps(nodes, (node) => visible(describeNode(node), hidden)),
+    nodes: nodes.map((node) => visible(describeNode(node), hidden)),
   };
-  return yield* writeClusterInSteps(description, { secrets: false });
+  return writeClusterInSlices(description, { secrets: false });
 }
 
 /** Returns the inventory with an edit applied. `newest` is the number of the latest change. Call it inside `exclusive`. */
@@ -71,9 +71,9 @@ function storedGroup(name: string, directory: Directory): Group | undefined {
 }
 
 /** Returns the paths of the secrets, and of the files that may be secrets without a mark. */
-function* hiddenPaths(directory: Directory): Steps<ReadonlySet<string>> {
+function hiddenPaths(directory: Directory): ReadonlySet<string> {
   const owners = [...directory.groups(), ...directory.nodes()];
-  return (yield* hiddenPathsOf(owners)).union(yield* privatePathsOf(owners));
+  return hiddenPathsOf(owners).union(privatePathsOf(owners));
 }
 
 function visible<Owner extends Group>(owner: Owner, hidden: ReadonlySet<string>): Owner {
@@ -107,7 +107,7 @@ async function merged(
   edited: Description,
   directory: Directory,
 ): Promise<{ description: Description; conflicts: ValidationError[]; errors: ValidationError[] }> {
-  const hidden = await inSlices(hiddenPaths(directory));
+  const hidden = hiddenPaths(directory);
   const conflicts: ValidationError[] = [];
   const errors: ValidationError[] = [];
   const mergeEntries = async <Owner extends Group>(

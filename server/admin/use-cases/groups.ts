@@ -12,7 +12,6 @@ import { existingNodesOfRange } from "../../state/model/node-lookup.ts";
 import type { Frontend } from "../../workload/balancer/frontend.ts";
 import type { SlurmCluster } from "../../workload/slurm/cluster.ts";
 import { lostFeatureWarnings } from "../../workload/slurm/inventory-check.ts";
-import { filterInSteps, inSlices } from "../../base/lib/steps.ts";
 import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { ineffectiveFiles } from "../../state/inventory/validate/ineffective-files.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
@@ -84,7 +83,7 @@ export class GroupUseCases {
         return existingGroup(each, directory, hint);
       });
       if (!force) for (const each of names) checkUnused(each, names, directory);
-      const change = await inSlices(replaceGroups(groups, undefined, directory));
+      const change = replaceGroups(groups, undefined, directory);
       const rejected = `cannot remove the ${names.length === 1 ? "group" : "groups"} ${names.join(", ")}`;
       const warnings = await this.#checkReplacement(change, view, rejected);
       const result = await describeAndCommit(this.#deps, change, { directory, dryRun, author, warnings });
@@ -104,7 +103,7 @@ export class GroupUseCases {
         throw new AppError("invalid", rejected, { errors: [{ path: ["newName"], message }] });
       if (directory.group(newName) !== undefined)
         throw new AppError("conflict", `the group ${newName} already exists`);
-      const change = await inSlices(replaceGroups([group], newName, directory));
+      const change = replaceGroups([group], newName, directory);
       const warnings = await this.#checkReplacement(change, view, rejected);
       const result = await describeAndCommit(this.#deps, change, { directory, dryRun, author, warnings });
       if (!dryRun && change.savedServices.length > 0) await this.#deps.frontend?.sync();
@@ -119,8 +118,7 @@ export class GroupUseCases {
     const errors = new ErrorList();
     // The values of a renamed group are valid as they are, even if a new group could not have them.
     if (change.renamesGroup !== true)
-      for (const { path, message } of await inSlices(validateChange(change, view, proposed)))
-        errors.report(path, message);
+      for (const { path, message } of validateChange(change, view, proposed)) errors.report(path, message);
     for (const service of directory.services()) {
       const { nodes } = change.savedServices.find(({ before }) => before === service)?.after ?? service;
       const report = below(errors.report, ["service", service.name]);
@@ -173,10 +171,10 @@ export class GroupUseCases {
 /** Returns the warnings about the bonds of a changed group's nodes. The change need not be stored. */
 async function bondWarningsOf(changed: Group, { directory, site }: InventoryView): Promise<string[]> {
   const lineage = lineagesOf((name) => (name === changed.name ? changed : directory.group(name)));
-  const members = await inSlices(
-    filterInSteps(directory.nodes(), ({ groups }) => lineage(groups).some(({ group }) => group === changed)),
-  );
-  return inSlices(bondWarnings(members, { ...directory, lineage }, site));
+  const members = directory
+    .nodes()
+    .filter(({ groups }) => lineage(groups).some(({ group }) => group === changed));
+  return bondWarnings(members, { ...directory, lineage }, site);
 }
 
 /** Returns true if the cluster has nodes and none inherits from the group. A new cluster's groups are empty on purpose. */

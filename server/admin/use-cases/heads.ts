@@ -7,7 +7,6 @@ import { addressesInSettings } from "../../state/inventory/free-addresses.ts";
 import { addressError } from "../../state/inventory/validate/change.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
-import { inSlices } from "../../base/lib/steps.ts";
 import { networkOf } from "../../state/model/network.ts";
 import type {
   HandoverResponse,
@@ -51,7 +50,7 @@ export class HeadUseCases {
       addressError: async (address) => {
         const node = directory.byIp(address);
         if (node !== undefined) return `${address} is the address of the node ${node.name}`;
-        if ((await inSlices(addressesInSettings(directory.nodes(), directory))).has(address))
+        if (addressesInSettings(directory.nodes(), directory).has(address))
           return `${address} is in the settings of a node`;
         // A witness may be on any network.
         return networkOf(address, config.networks) && addressError(address, config);

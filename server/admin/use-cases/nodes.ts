@@ -8,7 +8,7 @@ import { identityWarnings, machineWarnings } from "../../state/inventory/machine
 import { planNewNodes } from "../../state/inventory/new-nodes.ts";
 import { laneWarnings } from "../../state/inventory/port-ranges.ts";
 import { AppError } from "../../base/lib/errors.ts";
-import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import type {
   AddNodesRequest,
   RemoveNodesRequest,
@@ -78,13 +78,13 @@ export class NodeUseCases {
       const warnings = [
         ...ineffectiveFiles({ groups: [], nodes: after }),
         ...validationWarnings,
-        ...(await inSlices(localBootWarnings(after, view.directory))),
+        ...localBootWarnings(after, view.directory),
         ...machineWarnings(updated, view.directory, this.#inventory.isUp),
         ...identityWarnings({ updated }, view),
         ...laneWarnings(updated),
         ...checkRenumbering(request, updated),
         ...removalWarnings(request, edits, view.directory),
-        ...(await inSlices(bondWarnings(after, view.directory, view.site))),
+        ...bondWarnings(after, view.directory, view.site),
       ];
       const options = { directory: view.directory, dryRun, author, warnings };
       return {
@@ -133,7 +133,7 @@ async function newNodeWarnings(
     ...identityWarnings({ added }, view),
     ...copyWarnings(request, view.directory),
     ...laneWarnings(added.map((after) => ({ after }))),
-    ...(await inSlices(bondWarnings(await mapInSlices(added, asNode), view.directory, view.site))),
+    ...bondWarnings(await mapInSlices(added, asNode), view.directory, view.site),
   ];
 }
 

@@ -1,7 +1,6 @@
 import type { Selector } from "../../../common/node-range.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { clipped } from "../../base/lib/limits.ts";
-import { eachInSteps, inSlices } from "../../base/lib/steps.ts";
 import { nearestName } from "../../state/model/nearest-name.ts";
 import { namesOfSelection } from "../../state/model/node-lookup.ts";
 import {
@@ -69,15 +68,13 @@ export class SelectionUseCases {
     const index = new Map<string, string[]>(
       (source.words ?? source.defined?.())?.map((value) => [value, []]),
     );
-    await inSlices(
-      eachInSteps(this.#deps.directory.nodes(), (node) => {
-        for (const value of new Set(valuesOf(node))) {
-          const names = index.get(value);
-          if (names === undefined) index.set(value, [node.name]);
-          else names.push(node.name);
-        }
-      }),
-    );
+    for (const node of this.#deps.directory.nodes()) {
+      for (const value of new Set(valuesOf(node))) {
+        const names = index.get(value);
+        if (names === undefined) index.set(value, [node.name]);
+        else names.push(node.name);
+      }
+    }
     return index;
   }
 }

@@ -3,7 +3,6 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
-import type { Steps } from "../lib/steps.ts";
 import type { Dialect } from "./dialect.ts";
 import { templateError } from "./error.ts";
 import { compileProgram, type Program } from "./program.ts";
@@ -14,8 +13,8 @@ export type Templates = {
   compiled: (name: string) => Run;
   /** Renders `<name>.hbs`. Throws AppError `invalid` with the template's file and line when that cannot be done. */
   render: (name: string, view: object) => string;
-  /** Like `compiled`, but the function takes one step for each item of the loops over the view's `nodes`. */
-  stepwise: (name: string) => (view: object) => Steps<string>;
+  /** Like `compiled`, but the function runs the loops over the view's `nodes` in slices. */
+  sliced: (name: string) => Program["renderInSlices"];
   /** Returns the names and strings in the expressions of `<name>.hbs`. */
   words: (name: string) => ReadonlySet<string>;
   /** Returns templates for validating one inventory. They read each file once, and their text is only a sample (program.ts). */
@@ -29,7 +28,7 @@ type Compiled = {
   render: Run;
   sampler: () => Run;
   words: ReadonlySet<string>;
-  renderInSteps: (view: object) => Steps<string>;
+  renderInSlices: Program["renderInSlices"];
 };
 
 /**
@@ -68,7 +67,7 @@ export function templatesFrom(find: (name: string) => TemplateSource, dialect?: 
   const templates: Templates = {
     compiled: (name) => load(name).render,
     render: (name, view) => load(name).render(view),
-    stepwise: (name) => load(name).renderInSteps,
+    sliced: (name) => load(name).renderInSlices,
     words: (name) => load(name).words,
     sampled: () => {
       const samples = new Map<string, Run>();
@@ -140,12 +139,6 @@ export function compileTemplate(source: string, place: string, dialect?: Dialect
       return (view) => located(() => sample(view));
     },
     words: program.words,
-    *renderInSteps(view) {
-      try {
-        return yield* program.renderInSteps(view);
-      } catch (error) {
-        return fail(error);
-      }
-    },
+    renderInSlices: (view, wrap) => program.renderInSlices(view, wrap).catch(fail),
   };
 }

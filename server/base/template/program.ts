@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import Handlebars from "handlebars";
+import { mapInSlices } from "../lib/steps.ts";
 import { messageOf } from "../lib/errors.ts";
-import { mapInSteps, type Steps } from "../lib/steps.ts";
 import { Budget, checkSource } from "./bounds.ts";
 import { type DialectCall, dialectHelper, withDialect } from "./dialect-calls.ts";
 import type { Dialect } from "./dialect.ts";
@@ -13,8 +13,11 @@ import { strictProgram, text } from "./strict-program.ts";
 /** A compiled template. All methods throw Handlebars' errors, and an error past the limits on work and output. */
 export type Program = {
   render: (view: object) => string;
-  /** Renders the same text, with one step for each item of the outer loops over the view's `nodes`. */
-  renderInSteps: (view: object) => Steps<string>;
+  /**
+   * Renders the same text, but runs the outer loops over the view's `nodes` in slices, because the limit on work allows about a second.
+   * `wrap` runs each synchronous part of the rendering.
+   */
+  renderInSlices: (view: object, wrap?: (part: () => string) => string) => Promise<string>;
   /**
    * Returns a function that finds the errors for views with the same `nodes`, in a time that hardly depends on their number.
    * A loop visits only some of them (node-samples.ts), and work and output are extrapolated. The result is not the real text.
@@ -71,20 +74,19 @@ export function compileProgram(source: string, dialect?: Dialect): Program {
         return within({ budget, nodeLoop }, () => run(view));
       };
     },
-    *renderInSteps(view) {
+    async renderInSlices(view, wrap = (part) => part()) {
       const budget = new Budget();
       // Each loop leaves a mark in the text, which its output replaces.
       const mark = randomUUID();
       const loops: Parameters<NodeLoop>[] = [];
-      const pieces = within({ budget, nodeLoop: (...loop) => mark + (loops.push(loop) - 1) + mark }, () =>
-        run(view),
-      ).split(mark);
+      const nodeLoop: NodeLoop = (...loop) => mark + (loops.push(loop) - 1) + mark;
+      const pieces = wrap(() => within({ budget, nodeLoop }, () => run(view))).split(mark);
       const inner = { budget, nodeLoop: undefined };
       for (let at = 1; at < pieces.length; at += 2) {
         const [nodes, item] = loops[Number(pieces[at])] as Parameters<NodeLoop>;
-        const rows = yield* mapInSteps(nodes.keys(), (index) => {
+        const rows = await mapInSlices(nodes.keys(), (index) => {
           current = inner;
-          return item(index);
+          return wrap(() => item(index));
         });
         pieces[at] = rows.join("");
       }

@@ -1,6 +1,6 @@
 import type { Hardware } from "../../../common/contract.ts";
 import type { ValidationError } from "../../base/lib/errors.ts";
-import { inSlices, mapInSteps } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { cachedFind, type ImageCatalog } from "../../state/model/image.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
@@ -40,15 +40,13 @@ export async function newFitErrors(
     const message = image && rootError(image, settings, hardware.get(node.id));
     return message === undefined ? partitions : [...partitions, { path: ["root"], message }];
   };
-  const errors = await inSlices(
-    mapInSteps(nodes, (node) => {
-      const found = errorsOf(node, proposed);
-      const stored = directory.byId(node.id);
-      const known = found.length > 0 && stored ? errorsOf(stored, directory) : [];
-      return found
-        .filter(({ message }) => !known.some((each) => each.message === message))
-        .map(({ path, message }) => ({ path: ["node", node.name, "settings", ...path], message }));
-    }),
-  );
+  const errors = await mapInSlices(nodes, (node) => {
+    const found = errorsOf(node, proposed);
+    const stored = directory.byId(node.id);
+    const known = found.length > 0 && stored ? errorsOf(stored, directory) : [];
+    return found
+      .filter(({ message }) => !known.some((each) => each.message === message))
+      .map(({ path, message }) => ({ path: ["node", node.name, "settings", ...path], message }));
+  });
   return errors.flat();
 }

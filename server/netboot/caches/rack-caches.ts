@@ -2,7 +2,6 @@ import { randomBytes } from "node:crypto";
 import pLimit from "p-limit";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
-import { eachInSteps, inSlices } from "../../base/lib/steps.ts";
 import { every, type Loop } from "../../base/os/every.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { type Network, networkOf } from "../../state/model/network.ts";
@@ -212,15 +211,13 @@ export class RackCaches {
   async #survey(watched: Watched): Promise<void> {
     const planOf = this.#deps.planner();
     const images = new Map<string, Files>();
-    await inSlices(
-      eachInSteps(this.#deps.nodes(), (node) => {
-        const image = this.#of(node) === watched ? planOf(node).image : undefined;
-        if (image === undefined) return;
-        images.set(cacheDirectoryOf(image), { image });
-        const small = this.#deps.smallInitrdOf(node, image);
-        if (small !== undefined) images.set(cacheDirectoryOf(image, small.id), { image, small });
-      }),
-    );
+    for (const node of this.#deps.nodes()) {
+      const image = this.#of(node) === watched ? planOf(node).image : undefined;
+      if (image === undefined) continue;
+      images.set(cacheDirectoryOf(image), { image });
+      const small = this.#deps.smallInitrdOf(node, image);
+      if (small !== undefined) images.set(cacheDirectoryOf(image, small.id), { image, small });
+    }
     for (const [key, { result }] of watched.comparisons) {
       const ageMs = result === undefined ? 0 : performance.now() - result.atMs;
       if (!images.has(key) && ageMs > this.#timing.whileBootingMs) watched.comparisons.delete(key);

@@ -1,6 +1,5 @@
 import { type Ipv4, isIpv4 } from "../../base/lib/ipv4.ts";
 import { type Ip, type Ipv6, isLinkLocal } from "../../base/lib/ipv6.ts";
-import { atOnce, eachInSteps, inSlices, type Steps } from "../../base/lib/steps.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { DnsRecord } from "../../state/model/dns-records.ts";
 import { staticAddresses } from "../../state/model/node-addresses.ts";
@@ -39,9 +38,6 @@ export type HostSources = {
 /** Clients use these names to find a proxy or a router, so no unknown machine may claim them. */
 const discoveryNames: ReadonlySet<string> = new Set(["wpad", "isatap"]);
 
-/** A larger inventory is indexed in the background. */
-const nodesAtOnce = 2000;
-
 /** Looks names up in the live inventory and leases. The order of precedence is: head, nodes, the site's records, leases. */
 export class LiveHosts implements Hosts {
   readonly records: SiteRecords;
@@ -49,7 +45,6 @@ export class LiveHosts implements Hosts {
   /** Names by address, for the addresses that the inventory does not index itself. */
   #otherAddresses: ReadonlyMap<Ip, string> = new Map();
   #indexedRevision = -1;
-  #isIndexing = false;
 
   constructor(sources: HostSources) {
     this.#sources = sources;
@@ -78,7 +73,7 @@ export class LiveHosts implements Hosts {
     this.#refreshIndex();
     const name =
       this.#otherAddresses.get(address) ?? (isIpv4(address) ? leases()?.nameOf(address, nowMs()) : undefined);
-    // The index can be out of date, and a DHCP client can send the name of another host.
+    // A DHCP client can send the name of another host.
     return name !== undefined && this.addressesOf(name).includes(address) ? name : undefined;
   }
 
@@ -129,23 +124,14 @@ export class LiveHosts implements Hosts {
 
   #refreshIndex(): void {
     const revision = this.#sources.directory.revision();
-    if (revision === this.#indexedRevision || this.#isIndexing) return;
-    const nodes = this.#sources.directory.nodes();
-    const steps = this.#index(nodes, revision);
-    if (nodes.length <= nodesAtOnce) atOnce(steps);
-    else void inSlices(steps);
-  }
-
-  *#index(nodes: readonly ClusterNode[], revision: number): Steps<void> {
-    this.#isIndexing = true;
+    if (revision === this.#indexedRevision) return;
     const names = new Map<Ip, string>();
-    yield* eachInSteps(nodes, (node) => {
+    for (const node of this.#sources.directory.nodes()) {
       for (const address of this.#ipv6Of(node)) names.set(address, node.name);
       for (const { name, ip } of this.#otherNamesOf(node)) names.set(ip, name);
-    });
+    }
     this.#otherAddresses = names;
     this.#indexedRevision = revision;
-    this.#isIndexing = false;
   }
 }
 

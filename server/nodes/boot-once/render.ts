@@ -1,6 +1,5 @@
 import { AppError, type ValidationError } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
-import { inSlices } from "../../base/lib/steps.ts";
 import { compileTemplate } from "../../base/template/engine.ts";
 import { argumentsLength, kernelArgumentError } from "../../state/model/kernel-arguments.ts";
 import { siteDialect } from "../overlay/files/site-dialect.ts";
@@ -30,7 +29,7 @@ export function compileOrder({ arguments: sources = [], answerFile }: OrderReque
     if (answerFile !== undefined && !list.some((text) => text.includes(answerUrl)))
       errors.push("none contains {{answerUrl}}, so the program would not find its answer file");
     if (errors.length > 0) throw refusal(errors.map((message) => ({ path: ["arguments"], message })));
-    const answer = answerTemplate && (await inSlices(answerTemplate.renderInSteps(view)));
+    const answer = await answerTemplate?.renderInSlices(view);
     answerBytes += Buffer.byteLength(answer ?? "");
     if (answerBytes > limits.oneTimeAnswerBytes) {
       const message = `the size of all rendered files ${exceedsLimit(limits.oneTimeAnswerBytes, "bytes")}`;

@@ -1,5 +1,4 @@
 import { systemClock } from "../../base/lib/clock.ts";
-import { inSlices } from "../../base/lib/steps.ts";
 import { AppError, limitErrors } from "../../base/lib/errors.ts";
 import { type InventoryView, noChange, type NodeUpdate } from "../../state/inventory/change.ts";
 import { allFiles, diffNode } from "../../state/inventory/diff.ts";
@@ -162,7 +161,7 @@ export class DiscoveryUseCases {
       const former = [...node.macs, ...(serial === node.serial ? [] : [`serial number ${node.serial}`])];
       return matchLine(node.name, machine.mac, rule, kind === "replacement" ? former : []);
     });
-    const errors = await inSlices(validateChange({ ...noChange, updated }, view));
+    const errors = validateChange({ ...noChange, updated }, view);
     if (errors.length > 0)
       throw new AppError("conflict", "the matches would make the inventory invalid", {
         errors: limitErrors(errors),

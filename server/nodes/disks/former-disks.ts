@@ -1,7 +1,6 @@
 import { claimDigest } from "../../../common/claim-digest.ts";
 import type { DiskContent, DiskOwner } from "../../../common/contract.ts";
 import { diskLabel } from "../../../common/disk-label.ts";
-import { filterInSteps, inSlices } from "../../base/lib/steps.ts";
 import type { Credentials } from "../../netboot/boot/credentials.ts";
 import type { StorageWatch } from "../../netboot/tracker/storage-watch.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
@@ -93,6 +92,5 @@ async function ownerOf(
           ...directory.nodes().map(({ machineId }) => machineId),
           ...(await removedMachines.machineIds()),
         ].flatMap((id) => [...new Set([id, diskOwners.of(id)])]);
-  const fitting = filterInSteps(candidates, (id) => claimDigest(credentials.storageMark(id)) === digest);
-  return (await inSlices(fitting))[0];
+  return candidates.find((id) => claimDigest(credentials.storageMark(id)) === digest);
 }

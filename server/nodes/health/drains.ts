@@ -4,7 +4,6 @@ import type { Clock, ClockStep } from "../../base/lib/clock.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { reconcile } from "../../base/lib/reconcile.ts";
-import { eachInSteps, inSlices } from "../../base/lib/steps.ts";
 import { every, type Loop } from "../../base/os/every.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { type FailedCheck, failuresText } from "../../state/model/health.ts";
@@ -46,11 +45,8 @@ export class HealthDrains {
     inputs: () => [this.#deps.directory.revision()],
     run: () => {
       const { directory, checks } = this.#deps;
-      return inSlices(
-        eachInSteps([...directory.nodes()], (node) => {
-          if (checks.failures.has(node.id) || this.#isUp(node)) checks.evaluate(node);
-        }),
-      );
+      for (const node of directory.nodes())
+        if (checks.failures.has(node.id) || this.#isUp(node)) checks.evaluate(node);
     },
   });
 
@@ -92,7 +88,7 @@ export class HealthDrains {
   update(): Promise<void> {
     this.#queued ??= this.#serially(async () => {
       this.#queued = undefined;
-      await this.#followSettings();
+      this.#followSettings();
       const nowMs = this.#deps.clock.nowMs();
       this.#discardOutdated();
       this.#updateAlarms(nowMs);

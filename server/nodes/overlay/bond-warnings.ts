@@ -1,4 +1,3 @@
-import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Site } from "../../state/inventory/change.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { namesText } from "../../state/model/names-text.ts";
@@ -10,12 +9,8 @@ import type { EffectiveSettings } from "../../state/model/settings/settings.ts";
 import { resolveNetwork } from "./files/network/resolve.ts";
 
 /** Warns about bonds that will not work as their settings suggest. These are no errors, because earlier releases accepted such settings. */
-export function* bondWarnings(
-  nodes: readonly ClusterNode[],
-  directory: Directory,
-  site: Site,
-): Steps<string[]> {
-  const found = yield* mapInSteps(nodes, (node) => {
+export function bondWarnings(nodes: readonly ClusterNode[], directory: Directory, site: Site): string[] {
+  const found = nodes.map((node) => {
     const settings = effectiveSettings(node, directory);
     const texts = [...missingTargets(settings, node, site), ...missingBootNic(settings)];
     return texts.map((text) => ({ text, name: node.name }));

@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
 import { orUndefined } from "../../base/lib/errors.ts";
-import { eachInSteps, filterInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Templates } from "../../base/template/engine.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
@@ -13,20 +12,16 @@ import { siteNames } from "./files/site-names.ts";
  * Returns the nodes whose templates a change to other nodes or to groups can break: a template may read the variables of all nodes,
  * or test for a variable or group that the change removes.
  */
-export function* dependentNodes(
-  templates: Templates,
-  stored: Directory,
-  proposed: Directory,
-): Steps<ClusterNode[]> {
+export function dependentNodes(templates: Templates, stored: Directory, proposed: Directory): ClusterNode[] {
   const [before, after] = [siteNames(stored), siteNames(proposed)];
   const lostVariables = before.variables.difference(after.variables);
   const losesGroup = !before.groups.isSubsetOf(after.groups);
   let traitsDiffer = stored.nodes().length !== proposed.nodes().length;
-  yield* eachInSteps(proposed.nodes(), (node) => {
+  for (const node of proposed.nodes()) {
     const former = stored.byName(node.name);
     traitsDiffer ||=
       former === undefined || !isDeepStrictEqual(traitsOf(former, stored), traitsOf(node, proposed));
-  });
+  }
   if (!traitsDiffer && !losesGroup && lostVariables.size === 0) return [];
 
   const verdicts = new Map<string, boolean>();
@@ -43,9 +38,11 @@ export function* dependentNodes(
     }
     return verdict;
   };
-  return yield* filterInSteps(proposed.nodes(), (node) =>
-    Object.values(effectiveSettings(node, proposed).files ?? {}).some(
-      ({ template }) => template !== undefined && canBreak(template),
-    ),
-  );
+  return proposed
+    .nodes()
+    .filter((node) =>
+      Object.values(effectiveSettings(node, proposed).files ?? {}).some(
+        ({ template }) => template !== undefined && canBreak(template),
+      ),
+    );
 }

@@ -1,5 +1,4 @@
 import { orUndefined } from "../../base/lib/errors.ts";
-import { eachInSteps, type Steps } from "../../base/lib/steps.ts";
 import { sshdWarningsOf } from "../../state/inventory/validate/sshd.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { namesText } from "../../state/model/names-text.ts";
@@ -13,11 +12,11 @@ import { includesOwnFiles } from "./files/kept-includes.ts";
 import type { NodeFiles } from "./node-files.ts";
 
 /** Returns a warning for each of the nodes' files that publishes a well-known secret, or may disable a file of Provision. */
-export function* fileWarnings(
+export function fileWarnings(
   nodeFiles: Pick<NodeFiles, "siteFilesAt">,
   nodes: readonly ClusterNode[],
   directory: Directory,
-): Steps<string[]> {
+): string[] {
   const kinds = new Map<string, Map<FileContent, string | undefined>>();
   const warningsOf = (node: ClusterNode, path: string, { content, link, secret }: NodeFile): string[] => {
     if (link !== undefined)
@@ -43,12 +42,12 @@ export function* fileWarnings(
   };
   const known = new Map<object, string[]>();
   const found = new Map<string, string[]>();
-  yield* eachInSteps(nodes, (node) => {
+  for (const node of nodes) {
     const { files = {} } = effectiveSettings(node, directory);
     const warnings = known.getOrInsertComputed(files, () =>
       Object.entries(files).flatMap(([path, file]) => warningsOf(node, path, file)),
     );
     for (const warning of warnings) found.getOrInsert(warning, []).push(node.name);
-  });
+  }
   return [...found].map(([warning, names]) => `${warning} (${namesText(names)})`);
 }

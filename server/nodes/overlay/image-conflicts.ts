@@ -1,7 +1,7 @@
 import { lstatSync, type Stats } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { orUndefined, type ValidationError } from "../../base/lib/errors.ts";
-import { inSlices, mapInSteps } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { cachedFind, type ImageCatalog } from "../../state/model/image.ts";
 import { inherited } from "../../state/model/inherited.ts";
@@ -36,16 +36,14 @@ export async function newImageConflicts(
       return message === undefined ? [] : { file, message };
     });
   };
-  const errors = await inSlices(
-    mapInSteps(nodes, (node) => {
-      const found = conflictsOf(node, proposed);
-      const stored = directory.byId(node.id);
-      const existing = found.length > 0 && stored ? conflictsOf(stored, directory) : [];
-      return found
-        .filter(({ file }) => !existing.some((each) => each.file === file))
-        .map(({ file, message }) => ({ path: ["node", node.name, "settings", "files", file], message }));
-    }),
-  );
+  const errors = await mapInSlices(nodes, (node) => {
+    const found = conflictsOf(node, proposed);
+    const stored = directory.byId(node.id);
+    const existing = found.length > 0 && stored ? conflictsOf(stored, directory) : [];
+    return found
+      .filter(({ file }) => !existing.some((each) => each.file === file))
+      .map(({ file, message }) => ({ path: ["node", node.name, "settings", "files", file], message }));
+  });
   return errors.flat();
 }
 

@@ -163,7 +163,7 @@ export class LiveUpdates {
     const refresh = async (node: ClusterNode): Promise<Wanted> => {
       const inputs = [bootedImage(node), ...nodeFiles.inputs()];
       if (latest?.dependencies !== undefined && areSame(latest.inputs, inputs)) {
-        if (await nodeFiles.isUnchanged(node, directory, latest.dependencies)) return latest.wanted;
+        if (nodeFiles.isUnchanged(node, directory, latest.dependencies)) return latest.wanted;
       }
       latest = { ...(await this.#render(node)), inputs };
       return latest.wanted;

@@ -27,7 +27,7 @@ export class NextBoots {
   readonly #renderer = reconcile({
     inputs: () => [this.#deps.directory.revision(), this.#deps.nodeFiles.templateRevision()],
     run: async () => {
-      const render = await this.#deps.nodeFiles.trials.renderer(this.#deps.directory);
+      const render = this.#deps.nodeFiles.trials.renderer(this.#deps.directory);
       const results = new Map<ClusterNode, NextBootProblem | undefined>();
       return (node: ClusterNode): NextBootProblem | undefined => {
         if (!results.has(node))

@@ -2,7 +2,6 @@ import { join } from "node:path";
 import type { Config } from "../../state/config/config.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { areSame } from "../../base/lib/reconcile.ts";
-import { inSlices, pollSockets } from "../../base/lib/steps.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
@@ -14,13 +13,13 @@ import { ClusterFiles, hostsDigest } from "./files/cluster-files.ts";
 import { contributedFiles, type FileSource, type RenderedFiles } from "./files/file-sources.ts";
 import type { OverlayFile } from "./files/overlay-file.ts";
 import { fileError, missingTemplate, ownFiles } from "./files/custom-files.ts";
-import { commonTemplates, overlayFiles } from "./files/overlay.ts";
+import { overlayFiles } from "./files/overlay.ts";
 import { publicPart } from "./files/public-part.ts";
 import { areUnchanged, type InventoryDigests } from "./files/inventory-digests.ts";
 import { SharedRenderings } from "./files/shared-renderings.ts";
 import { siteView } from "./files/site-view.ts";
 import { sshdFiles } from "./files/sshd.ts";
-import { listedNodes, nodeView, type NodeView, type OverlayInput } from "./files/view.ts";
+import { nodeView, type OverlayInput } from "./files/view.ts";
 import { templateDirectory } from "../../paths.ts";
 import { createTemplates } from "../../base/template/engine.ts";
 import { CrossPrograms } from "./cross-programs.ts";
@@ -34,9 +33,6 @@ import { errorMessages, TrialRenderings } from "./trial-renderings.ts";
 
 /** The parts of the inventory from which a node's files were rendered. `own` is compared by identity. */
 export type Dependencies = { own: readonly unknown[]; hosts: string; templates: readonly InventoryDigests[] };
-
-/** Files that list more nodes than this are rendered in slices. */
-const nodesAtOnce = 2000;
 
 /** Renders the overlays that nodes get. */
 export class NodeFiles {
@@ -88,16 +84,10 @@ export class NodeFiles {
   }
 
   /** Returns true if the inventory still has what a node's files were rendered from. `inputs` covers everything else. */
-  async isUnchanged(
-    node: ClusterNode,
-    directory: Directory,
-    { own, hosts, templates }: Dependencies,
-  ): Promise<boolean> {
+  isUnchanged(node: ClusterNode, directory: Directory, { own, hosts, templates }: Dependencies): boolean {
     if (!areSame(own, this.#ownDependencies(node, directory))) return false;
     const inventory = this.#inputs.servedInventory(directory);
-    if (hosts !== (await inSlices(hostsDigest(inventory)))) return false;
-    for (const digests of templates) if (!(await inSlices(areUnchanged(digests, inventory)))) return false;
-    return true;
+    return hosts === hostsDigest(inventory) && templates.every((digests) => areUnchanged(digests, inventory));
   }
 
   /** A change replaces the object of a node or group. The mounts of a test cluster also depend on the nodes that serve them. */
@@ -125,10 +115,9 @@ export class NodeFiles {
       ...own,
       ...(image && { image }),
     });
-    const view = await this.#prepareCommon(input);
     const sources = contributedFiles(await this.#sourcesFor(input), node, directory);
     const broken = new Map<string, string>();
-    const { rendered, digests } = await this.#renderOwn(input, view, (path, error) => {
+    const { rendered, digests } = await this.#renderOwn(input, (path, error) => {
       const reason = error instanceof AppError ? errorMessages(error).join("; ") : messageOf(error);
       broken.set(path, `cannot render ${path}: ${reason}`);
     });
@@ -136,7 +125,7 @@ export class NodeFiles {
     const settings =
       broken.size === 0 ? input.settings : { ...input.settings, files: Object.fromEntries(files) };
     const keep = [...broken.keys(), ...sources.keep];
-    const hosts = await inSlices(hostsDigest(input));
+    const hosts = hostsDigest(input);
     const isReusable = keep.length === 0 && directory.revision() === revision;
     return {
       files: overlayFiles(
@@ -163,7 +152,7 @@ export class NodeFiles {
       ...own,
       programs: await this.#programsFor(own.image),
     });
-    const { rendered } = await this.#renderOwn(input, await this.#prepareCommon(input), (path, error) => {
+    const { rendered } = await this.#renderOwn(input, (path, error) => {
       throw fileError(error, input.settings.files?.[path]?.secret);
     });
     const contributed = contributedFiles(await this.#sourcesFor(input), node, directory).files;
@@ -207,24 +196,13 @@ export class NodeFiles {
     return siteView(input.settings, nodeView(input, []));
   }
 
-  /** In a large inventory, caches the files that list all nodes without holding up the event loop. Returns the node's view. */
-  async #prepareCommon(input: OverlayInput): Promise<NodeView> {
-    const view = nodeView(input, this.#common.errors(input.nodes));
-    if (input.nodes.length <= nodesAtOnce) return view;
-    await pollSockets();
-    await inSlices(listedNodes(input.nodes, input.head.name, input.directory));
-    for (const template of commonTemplates(view, input))
-      await this.#common.prepare(this.#templates, template, view, input);
-    return view;
-  }
-
   /** Renders the administrator's templates in slices, or takes the results from other nodes. */
   async #renderOwn(
     input: OverlayInput,
-    view: NodeView,
     onError: (path: string, error: unknown) => void,
   ): Promise<{ rendered: Map<string, Uint8Array>; digests: InventoryDigests[] }> {
     const own = input.ownTemplates;
+    const view = nodeView(input, this.#common.errors(input.nodes));
     const rendered = new Map<string, Uint8Array>();
     const digests: InventoryDigests[] = [];
     for (const [path, { template }] of Object.entries(input.settings.files ?? {})) {

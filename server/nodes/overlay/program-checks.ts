@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { escapeControls } from "../../../common/escape-controls.ts";
 import { messageOf, orUndefined, type ValidationError } from "../../base/lib/errors.ts";
-import { eachInSteps, inSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import { cachedFind, type ImageCatalog, type ImageVersion } from "../../state/model/image.ts";
@@ -109,22 +109,20 @@ export class ProgramChecks {
     const uses = new Map<string, Use>();
     const skipped: string[] = [];
     let spentMs = 0;
-    await inSlices(
-      eachInSteps(nodes, (node) => {
-        if (this.#pathsOf(node, proposed).length === 0) return;
-        if (spentMs > renderingMs) return void skipped.push(node.name);
-        const startMs = performance.now();
-        const stored = former?.byId(node.id);
-        const existing = stored && former ? this.#variantsOf(stored, former, find) : [];
-        for (const variant of this.#variantsOf(node, proposed, find)) {
-          if (existing.some(({ key }) => key === variant.key)) continue;
-          const use = uses.get(variant.key);
-          if (use === undefined) uses.set(variant.key, { variant, users: [node], shape: shapeOf(variant) });
-          else use.users.push(node);
-        }
-        spentMs += performance.now() - startMs;
-      }),
-    );
+    await mapInSlices(nodes, (node) => {
+      if (this.#pathsOf(node, proposed).length === 0) return;
+      if (spentMs > renderingMs) return void skipped.push(node.name);
+      const startMs = performance.now();
+      const stored = former?.byId(node.id);
+      const existing = stored && former ? this.#variantsOf(stored, former, find) : [];
+      for (const variant of this.#variantsOf(node, proposed, find)) {
+        if (existing.some(({ key }) => key === variant.key)) continue;
+        const use = uses.get(variant.key);
+        if (use === undefined) uses.set(variant.key, { variant, users: [node], shape: shapeOf(variant) });
+        else use.users.push(node);
+      }
+      spentMs += performance.now() - startMs;
+    });
     if (skipped.length > 0)
       warn?.(
         `the files of ${namesText(skipped)} were not checked by the image's programs, because rendering them takes too long`,

@@ -1,12 +1,12 @@
+import { mapInSlices } from "../../base/lib/steps.ts";
 import { AppError, formatError, type ValidationError } from "../../base/lib/errors.ts";
-import { inSlices, mapInSteps } from "../../base/lib/steps.ts";
 import type { Owner } from "../../state/model/description.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { similarityKey } from "../../state/model/inventory-errors.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import { effectiveSettings, settingOrigins } from "../../state/model/settings/effective.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
-import { ClusterFiles, hostsDigest } from "./files/cluster-files.ts";
+import { ClusterFiles } from "./files/cluster-files.ts";
 import { ownFileErrors, renderOwnTemplate } from "./files/custom-files.ts";
 import { overlayFiles } from "./files/overlay.ts";
 import { siteView } from "./files/site-view.ts";
@@ -70,28 +70,21 @@ export class TrialRenderings {
         else known.nodes.push(node.name);
       }
     };
-    if (nodes.length > 0) await this.#prepareLists(directory);
-    await inSlices(mapInSteps(nodes, take));
+    await mapInSlices(nodes, take);
     return [...found.values()].map(({ error, nodes: names }) => ({
       ...error,
       message: `${error.message} (${namesText(names)})`,
     }));
   }
 
-  /** Computes in slices what the first synchronous rendering would otherwise compute at once. */
-  async #prepareLists(directory: Directory): Promise<void> {
-    await inSlices(hostsDigest({ nodes: directory.nodes(), head: this.#inputs.head(), directory }));
-  }
-
   /** Returns a function that throws what the rendering of a node's overlay would throw. It is valid until the inventory or a template changes. */
-  async renderer(directory: Directory): Promise<(node: ClusterNode) => void> {
+  renderer(directory: Directory): (node: ClusterNode) => void {
     const [templates, ownTemplates] = [
       this.#templates.sampled(),
       this.#inputs.siteTemplates(directory)?.sampled(),
     ];
     const common = new ClusterFiles();
     const rendered = new Set<object>();
-    await this.#prepareLists(directory);
     return (node) => {
       const { files } = effectiveSettings(node, directory);
       // All other parts of the overlay depend only on values that were validated before they were stored.
@@ -108,9 +101,9 @@ export class TrialRenderings {
   }
 
   /** Returns nodes whose templates may fail in a proposed inventory, although their own settings are unchanged. */
-  async dependentNodes(stored: Directory, proposed: Directory): Promise<readonly ClusterNode[]> {
+  dependentNodes(stored: Directory, proposed: Directory): readonly ClusterNode[] {
     const own = this.#inputs.siteTemplates(proposed);
-    return own === undefined ? [] : inSlices(dependentNodes(own, stored, proposed));
+    return own === undefined ? [] : dependentNodes(own, stored, proposed);
   }
 
   #errorsOf(

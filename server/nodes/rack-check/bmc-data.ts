@@ -1,5 +1,5 @@
 import { naturalOrder } from "../../../common/natural-order.ts";
-import type { Steps } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { BmcInventory } from "../../state/model/responses/bmc.ts";
 import { byVersion, reportOddOnes, type Sample, usualOf } from "./compare.ts";
@@ -29,22 +29,21 @@ const macAddress = /(?<![\da-z])(?:[\da-f]{12}|(?:[\da-f]{2}[:-]){5}[\da-f]{2})(
 const namesShown = 3;
 
 /** Compares what the BMCs of one kind of machine report. Only machines of the same model have the same firmware and settings. */
-export function* compareBmcData(readings: readonly BmcReading[], results: Results): Steps<void> {
+export async function compareBmcData(readings: readonly BmcReading[], results: Results): Promise<void> {
   for (const same of Map.groupBy(readings, ({ hardware }) => modelOf(hardware)).values()) {
     const having = (part: "firmware" | "settings"): BmcReading[] =>
       same.filter(({ inventory }) => inventory[part] !== undefined);
-    yield* compareFirmware(yield* comparable(having("firmware"), componentsOf, "firmware", results), results);
+    compareFirmware(await comparable(having("firmware"), componentsOf, "firmware", results), results);
     const check = "BIOS settings";
-    for (const items of yield* comparable(having("settings"), settingsOf, check, results)) {
+    await mapInSlices(await comparable(having("settings"), settingsOf, check, results), (items) => {
       // A setting is unique by nature if no two machines share a value. Two machines are too few to tell.
       if (items.length === 2 || new Set(items.map(({ value }) => value)).size < items.length)
         reportOddOnes(items, { check, item: items[0]?.name }, results);
-      yield;
-    }
+    });
   }
 }
 
-function* compareFirmware(groups: readonly Item[][], results: Results): Steps<void> {
+function compareFirmware(groups: readonly Item[][], results: Results): void {
   // A BMC may not name the model of a disk, and machines with several models may have them in other bays.
   const diskVersions = new Set(
     groups
@@ -55,24 +54,23 @@ function* compareFirmware(groups: readonly Item[][], results: Results): Steps<vo
   const accepts = ({ mixedDisks, value }: Item): boolean => diskVersions.has(`${mixedDisks} ${value}`);
   for (const items of groups) {
     reportOddOnes(items, { check: "firmware", item: items[0]?.name, order: byVersion, accepts }, results);
-    yield;
   }
 }
 
 /** Returns the groups of items that two or more machines have. It reports the other items, and those that a machine lacks, as not checked. */
-function* comparable(
+async function comparable(
   readings: readonly BmcReading[],
   itemsOf: (reading: BmcReading) => Item[],
   check: string,
   results: Results,
-): Steps<Item[][]> {
+): Promise<Item[][]> {
   if (readings.length < 2) {
     for (const { node } of readings) results.skips(node, check, "no peer reports it by Redfish");
     return [];
   }
   const groups = new Map<string, Item[]>();
   const keysOf = new Map<ClusterNode, Set<string>>();
-  for (const reading of readings) {
+  await mapInSlices(readings, (reading) => {
     const items = itemsOf(reading);
     for (const item of items) {
       const group = groups.get(item.key) ?? [];
@@ -80,20 +78,18 @@ function* comparable(
       group.push(item);
     }
     keysOf.set(reading.node, new Set(items.map(({ key }) => key)));
-    yield;
-  }
+  });
   const usual = [...groups.values()].flatMap(
     (items) => (2 * items.length > readings.length && items[0]) || [],
   );
-  for (const [node, keys] of keysOf) {
+  await mapInSlices(keysOf, ([node, keys]) => {
     const own = [...keys].flatMap((key) => (groups.get(key)?.length === 1 && groups.get(key)) || []);
     const lacking = usual.filter(
       ({ key, name }) => !keys.has(key) && !own.some((item) => item.name === name),
     );
     if (own.length > 0) results.skips(node, check, `no peer has the same ${listed(own)}`);
     if (lacking.length > 0) results.skips(node, check, `it lacks its peers' ${listed(lacking)}`);
-    yield;
-  }
+  });
   return [...groups.values()].filter(({ length }) => length > 1);
 }
 

@@ -2,7 +2,6 @@ import type { Hardware, MemoryModule } from "../../../common/contract.ts";
 import { gpuName } from "../../../common/gpus.ts";
 import { formatBytes, formatDiskSize } from "../../../common/sizes.ts";
 import { sum } from "../../../common/sum.ts";
-import type { Steps } from "../../base/lib/steps.ts";
 import { cabledNics } from "../health/hardware.ts";
 import { byAmounts, byVersion, countParts, median, reportOddOnes, type Sample } from "./compare.ts";
 import { builtInDisks, type Machine, modelOf } from "./machine.ts";
@@ -89,18 +88,16 @@ const aspects: readonly Aspect[] = [
 const memoryTolerance = { bytes: 64 * 2 ** 20, share: 0.015 };
 
 /** Compares the hardware that two or more machines of one kind have reported. */
-export function* compareHardware(machines: readonly Machine[], results: Results): Steps<void> {
+export function compareHardware(machines: readonly Machine[], results: Results): void {
   compareMemory(machines, results);
   const comparable = withCommonSlotNames(machines);
   const models = [...Map.groupBy(machines, ({ hardware }) => modelOf(hardware)).values()];
   for (const aspect of aspects)
-    for (const peers of aspect.isVersion ? models : [comparable])
-      yield* compareAspect(peers, aspect, results);
-  yield* comparePcieLinks(machines, results);
+    for (const peers of aspect.isVersion ? models : [comparable]) compareAspect(peers, aspect, results);
+  comparePcieLinks(machines, results);
   for (const { node, hardware } of machines) {
     if (linkSpeeds(hardware).includes(undefined))
       results.skips(node, "link speed", "the driver of a NIC reports no speed");
-    yield;
   }
 }
 
@@ -128,18 +125,17 @@ function withCommonSlotNames(machines: readonly Machine[]): readonly Machine[] {
   });
 }
 
-function* compareAspect(
+function compareAspect(
   machines: readonly Machine[],
   { check, item, of, amounts, isVersion, show }: Aspect,
   results: Results,
-): Steps<void> {
+): void {
   type Known = Machine & Sample;
   const known: Known[] = [];
   for (const machine of machines) {
     const value = of(machine.hardware);
     if (value === undefined) results.skips(machine.node, `${check} (${item})`, "the node does not report it");
     else known.push({ ...machine, value });
-    yield;
   }
   const [first, second] = known;
   if (first !== undefined && second === undefined)

@@ -1,6 +1,5 @@
 import type { PcieLink } from "../../../common/contract.ts";
 import { sum } from "../../../common/sum.ts";
-import type { Steps } from "../../base/lib/steps.ts";
 import { countParts, type Sample, usualOf } from "./compare.ts";
 import type { Machine } from "./machine.ts";
 import type { Results } from "./results.ts";
@@ -11,7 +10,7 @@ type Devices = Sample & { links: readonly PcieLink[] };
 const check = "PCIe link width";
 
 /** Reports the devices that have fewer lanes than the same model has in the peers. */
-export function* comparePcieLinks(machines: readonly Machine[], results: Results): Steps<void> {
+export function comparePcieLinks(machines: readonly Machine[], results: Results): void {
   const groups = new Map<string, Devices[]>();
   for (const { node, hardware } of machines) {
     if (hardware.pcieLinks === undefined) results.skips(node, check, "the node does not report it");
@@ -22,11 +21,9 @@ export function* comparePcieLinks(machines: readonly Machine[], results: Results
       groups.set(key, group);
       group.push({ node, links, value: countParts(links.map(({ width }) => `x${width}`)) });
     }
-    yield;
   }
   for (const group of groups.values()) {
     compareGroup(group, results);
-    yield;
   }
 }
 

@@ -2,7 +2,7 @@ import type { Hardware } from "../../../common/contract.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import type { Log } from "../../base/lib/log.ts";
-import { eachInSteps, inSlices, mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
@@ -96,7 +96,7 @@ export class RackCheckUseCases {
     );
     const kinds = this.#kindsOf(machines.flat());
     for (const { machines: peers } of kinds) {
-      if (peers.length > 1) await inSlices(compareHardware(peers, results));
+      if (peers.length > 1) compareHardware(peers, results);
       else
         for (const { node } of peers)
           results.skips(node, "hardware and speed", "it is the only machine of its kind");
@@ -152,10 +152,8 @@ export class RackCheckUseCases {
       inventory: await this.#deps.power.inventory(machine.node, bmcParts, signal),
     });
     const readings = await Promise.all(await mapInSlices(machines, read));
-    await inSlices(
-      eachInSteps(readings, ({ node, inventory }) => checkBmc(node, inventory, results, Date.now())),
-    );
-    await inSlices(compareBmcData(readings, results));
+    for (const { node, inventory } of readings) checkBmc(node, inventory, results, Date.now());
+    await compareBmcData(readings, results);
   }
 
   async #testSpeed(kind: Kind, isWanted: boolean, results: Results, signal: AbortSignal): Promise<void> {

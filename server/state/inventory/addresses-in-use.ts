@@ -1,4 +1,3 @@
-import { filterInSteps, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import { namesText } from "../model/names-text.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -6,15 +5,15 @@ import { bmcOf } from "../model/settings/bmc.ts";
 import { asNode, type Change, type InventoryView } from "./change.ts";
 
 /** Returns warnings if a change gives nodes addresses that other machines still use. */
-export function* addressesInUse(
+export function addressesInUse(
   { added = [], updated = [], removed = [] }: Partial<Change>,
   { runningAt, isLost, leasedTo }: InventoryView,
-): Steps<string[]> {
+): string[] {
   const gone = new Set(removed.map(({ id }) => id));
   const names = new Map(updated.map(({ after }) => [after.id, after.name]));
   const moved = updated.flatMap(({ before, after }) => (before.ip === after.ip ? [] : after));
-  const nodes = [...(yield* mapInSteps(added, asNode)), ...moved];
-  const leased = yield* filterInSteps(nodes, ({ ip, macs }) => {
+  const nodes = [...added.map(asNode), ...moved];
+  const leased = nodes.filter(({ ip, macs }) => {
     const [mac, user] = [leasedTo?.(ip), runningAt?.(ip)];
     return mac !== undefined && !macs.includes(mac) && (user === undefined || gone.has(user.id));
   });
@@ -24,7 +23,7 @@ export function* addressesInUse(
       : [
           `${namesText(leased.map(({ name }) => name))}: another machine still has a lease on the new address; if it runs, shut it down first (see provision list-leases)`,
         ];
-  const found = yield* mapInSteps(nodes, ({ id, name, ip }) => {
+  const found = nodes.map(({ id, name, ip }) => {
     const user = runningAt?.(ip);
     if (user === undefined || user.id === id || gone.has(user.id)) return [];
     return [{ name, user: names.get(user.id) ?? user.name, isUserLost: isLost?.(user) === true }];
@@ -52,12 +51,12 @@ export function readdressed({
 }
 
 /** Returns a warning if other devices have replied at new addresses. `addressesInUse` covers the machines that the head knows there. */
-export function* addressesThatReply(
+export function addressesThatReply(
   change: Partial<Change>,
   { runningAt, leasedTo, responderAt, discovered }: InventoryView,
-): Steps<string[]> {
+): string[] {
   const seenAt = new Map(discovered.map(({ mac, ip }) => [mac, ip]));
-  const found = yield* mapInSteps(readdressed(change), ({ name, ip, macs }) => {
+  const found = readdressed(change).map(({ name, ip, macs }) => {
     const responder = responderAt?.(ip);
     if (responder === undefined || runningAt?.(ip) !== undefined) return [];
     const { mac } = responder;
@@ -77,12 +76,12 @@ export function* addressesThatReply(
 }
 
 /** Returns a warning if a new name or address gives nodes another `bmc.address`, which their BMCs do not take by themselves. */
-export function* movedBmcs(
+export function movedBmcs(
   { updated = [] }: Partial<Change>,
   stored: Directory,
   proposed: Directory,
-): Steps<string[]> {
-  const found = yield* mapInSteps(updated, ({ before, after }) => {
+): string[] {
+  const found = updated.map(({ before, after }) => {
     if (before.name === after.name && before.ip === after.ip) return [];
     const { address, configure = false } = bmcOf(after, proposed);
     const isSame = address === undefined || (bmcOf(before, stored).address ?? address) === address;

@@ -1,4 +1,4 @@
-import { filterInSteps, inSlices, mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -23,9 +23,7 @@ export async function inheritingNodes(
   const inheritsChange = (node: ClusterNode): boolean =>
     proposed.lineage(node.groups).some(({ group }) => changedGroups.has(group.name)) ||
     changedTemplates(node).length > 0;
-  return await inSlices(
-    filterInSteps(stored.nodes(), (node) => !updatedNodes.has(node) && inheritsChange(node)),
-  );
+  return stored.nodes().filter((node) => !updatedNodes.has(node) && inheritsChange(node));
 }
 
 /**

@@ -1,6 +1,5 @@
 import type { Ipv4, Subnet } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
-import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import type { DnsRecords } from "../model/dns-records.ts";
 import type { HttpService } from "../model/http-service.ts";
@@ -93,13 +92,13 @@ export function asNode({ sshHostKey, ...node }: NewNode, at: number): ClusterNod
 }
 
 /** Returns the former state of everything that a change touches, which the history stores for a rollback. */
-export function* beforeOf(change: Change): Steps<Before> {
+export function beforeOf(change: Change): Before {
   const { added, updated, removed, savedGroups, removedGroups, savedServices, removedServices } = change;
   const former = [...updated.map(({ before }) => before), ...removed];
   return {
     nodes: [
       ...added.map((node) => [node.machineId, undefined] as const),
-      ...(yield* mapInSteps(former, (node) => [node.machineId, formerNode(node)] as const)),
+      ...former.map((node) => [node.machineId, formerNode(node)] as const),
     ],
     groups: [
       ...savedGroups.map(({ before, after }) => [after.name, before] as const),

@@ -1,7 +1,6 @@
 import { optionError } from "../dhcp-options/option-text.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { limits } from "../../base/lib/limits.ts";
-import { inSlices, mapInSteps } from "../../base/lib/steps.ts";
 import type {
   CommonFields,
   GroupRequest,
@@ -43,28 +42,26 @@ export async function editNodes(
   if (nodes.length > limits.errors) errors.throwIfAny(rejection.updateNodes(request.range));
   // Nodes that shared a list of groups share the new one too.
   const groupLists = new Map<readonly string[], readonly string[]>();
-  const updated = await inSlices(
-    mapInSteps(nodes, (before, index) => {
-      const { id, machineId, sshPublicKey, addedAtMs } = before;
-      const macs = request.macs === undefined ? before.macs : fields.macs(index);
-      const after: ClusterNode = {
-        id,
-        name: names[index] ?? before.name,
-        macs: [...new Set([...macs, ...addedMacs(index)])],
-        ...fields.identity(index, before),
-        ...(request.note === undefined ? readNote(before.note, report) : note),
-        ip: fields.ips?.[index] ?? before.ip,
-        groups: groupLists.getOrInsertComputed(before.groups, (groups) =>
-          editedGroups(groups, request, view.directory),
-        ),
-        ...withCountedAddresses(editCommon(before), index, report),
-        machineId,
-        sshPublicKey,
-        addedAtMs,
-      };
-      return { before, after: withNodeArguments(after, request, view) };
-    }),
-  );
+  const updated = nodes.map((before, index) => {
+    const { id, machineId, sshPublicKey, addedAtMs } = before;
+    const macs = request.macs === undefined ? before.macs : fields.macs(index);
+    const after: ClusterNode = {
+      id,
+      name: names[index] ?? before.name,
+      macs: [...new Set([...macs, ...addedMacs(index)])],
+      ...fields.identity(index, before),
+      ...(request.note === undefined ? readNote(before.note, report) : note),
+      ip: fields.ips?.[index] ?? before.ip,
+      groups: groupLists.getOrInsertComputed(before.groups, (groups) =>
+        editedGroups(groups, request, view.directory),
+      ),
+      ...withCountedAddresses(editCommon(before), index, report),
+      machineId,
+      sshPublicKey,
+      addedAtMs,
+    };
+    return { before, after: withNodeArguments(after, request, view) };
+  });
   await validateEdit({ updated }, view, errors);
   errors.throwIfAny(rejection.updateNodes(request.range));
   return updated;
@@ -130,7 +127,7 @@ export async function validateEdit(
 ): Promise<void> {
   const reported = new Set(errors.list().map(({ path: [field = ""] }) => editedLists.get(field) ?? field));
   const repeated = new Set(["image", "kernelArguments", "groups"].filter((field) => reported.has(field)));
-  for (const { path, message, reason } of await inSlices(validateChange({ ...noChange, ...change }, view)))
+  for (const { path, message, reason } of validateChange({ ...noChange, ...change }, view))
     if (!repeated.has(path[2] ?? "")) errors.report(path, message, reason);
 }
 

@@ -1,5 +1,5 @@
 import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
-import { inSlices, mapInSteps, pacer, type Steps } from "../../base/lib/steps.ts";
+import { pacer } from "../../base/lib/steps.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import type { LearnedMachine } from "../model/learned-machine.ts";
@@ -44,7 +44,7 @@ export async function describeFormer(
   const description: Description = {
     groups: restored(directory.groups(), former.groups),
     services: restored(directory.services(), former.services),
-    nodes: await inSlices(withLearnedMacs(await nodesOf(directory, former.nodes, history), former.learned)),
+    nodes: withLearnedMacs(await nodesOf(directory, former.nodes, history), former.learned),
     hasSecrets: true,
     isFormer: true,
   };
@@ -70,7 +70,7 @@ async function nodesOf(
 ): Promise<DescribedNode[]> {
   const here = new Set(directory.nodes().map((node) => node.machineId));
   const unchanged = directory.nodes().filter(({ machineId }) => !former.has(machineId));
-  const kept = await inSlices(mapInSteps(unchanged, describeNode));
+  const kept = unchanged.map(describeNode);
   const back: DescribedNode[] = [];
   const pause = pacer();
   for (const node of former.values()) {
@@ -84,17 +84,17 @@ async function nodesOf(
 }
 
 /** Keeps the MAC addresses that the head has learned by serial number. They are facts about the machines, not changes by an administrator. */
-function* withLearnedMacs(
+function withLearnedMacs(
   nodes: readonly DescribedNode[],
   learned: ReadonlyMap<Serial | undefined, LearnedMachine>,
-): Steps<readonly DescribedNode[]> {
+): readonly DescribedNode[] {
   if (learned.size === 0) return nodes;
   const used = new Set(nodes.flatMap(({ serial, macs }) => (learned.has(serial) ? [] : macs)));
   // A NIC that has moved belongs to the machine in which it was seen last, which comes first in `learned`.
   const owners = new Map(
     [...learned].toReversed().flatMap(([serial, { macs }]) => macs.map((mac) => [mac, serial] as const)),
   );
-  return yield* mapInSteps(nodes, (node) => {
+  return nodes.map((node) => {
     const machine = learned.get(node.serial);
     if (machine === undefined) return node;
     const macs = machine.macs.filter((mac) => !used.has(mac) && owners.get(mac) === node.serial);

@@ -1,6 +1,5 @@
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber, type Subnet } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
-import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import { networkOf, onWireOf, poolOf, subnetsText } from "../model/network.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -13,13 +12,13 @@ import type { Report } from "./validate/report.ts";
  * Returns the lowest free address outside the pools for each node. It is taken from the L2 segment of the node's address in
  * `near`, where its machine was last seen, or else from the head's local segment. Addresses that a machine outside `macs` has leased or replies at come last.
  */
-export function* freeIps(
+export function freeIps(
   near: readonly (Ipv4 | undefined)[],
   macs: ReadonlySet<Mac>,
   { site: { networks, address, memberAddresses = [] }, leasedTo, responderAt }: InventoryView,
   taken: (ip: Ipv4) => boolean,
   report: Report,
-): Steps<Ipv4[]> {
+): Ipv4[] {
   const mayHave = (ip: Ipv4, { router, pools }: SiteNetwork): boolean =>
     !taken(ip) &&
     ip !== address &&
@@ -48,7 +47,7 @@ export function* freeIps(
   const wanted = near.map(
     (seen) => (seen === undefined ? undefined : networkOf(seen, networks)) ?? networks[0],
   );
-  const chosen = yield* mapInSteps(wanted, (network) => {
+  const chosen = wanted.map((network) => {
     if (network === undefined) return undefined;
     for (const each of onWireOf(network, networks)) {
       const next = free.get(each)?.next();
@@ -67,12 +66,12 @@ export function* freeIps(
 }
 
 /** Returns the addresses that settings give to nodes, in addition to the `ip` of each node. */
-export function* addressesInSettings(
+export function addressesInSettings(
   nodes: readonly Pick<ClusterNode, "groups" | "settings">[],
   directory: Pick<Directory, "lineage">,
-): Steps<ReadonlySet<string>> {
+): ReadonlySet<string> {
   // Nodes that set nothing themselves have the very same settings as others of their groups.
-  const settings = new Set(yield* mapInSteps(nodes, (node) => effectiveSettings(node, directory)));
+  const settings = new Set(nodes.map((node) => effectiveSettings(node, directory)));
   return new Set(
     [...settings].flatMap((each) => [
       ...saidAddresses(each).map(({ ip }) => ip),

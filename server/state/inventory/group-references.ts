@@ -1,20 +1,19 @@
-import { filterInSteps, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import type { Group } from "../model/node.ts";
 import { type Change, noChange } from "./change.ts";
 
 /** Returns the change that removes groups from the inventory and from every list of groups, or gives one group `newName` everywhere. */
-export function* replaceGroups(
+export function replaceGroups(
   removedGroups: readonly Group[],
   newName: string | undefined,
   directory: Directory,
-): Steps<Change> {
+): Change {
   const oldNames = new Set(removedGroups.map(({ name }) => name));
   const isMember = ({ groups = [] }: Group): boolean => groups.some((name) => oldNames.has(name));
   const replaced = (names: readonly string[] = []): string[] =>
     names.flatMap((name) => (oldNames.has(name) ? (newName ?? []) : name));
-  const members = yield* filterInSteps(directory.nodes(), isMember);
-  const updated = yield* mapInSteps(members, (before) => ({
+  const members = directory.nodes().filter(isMember);
+  const updated = members.map((before) => ({
     before,
     after: { ...before, groups: replaced(before.groups) },
   }));

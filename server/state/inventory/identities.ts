@@ -1,4 +1,3 @@
-import { eachInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import { type Identifiers, identifierKinds } from "../model/machine-identifiers.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -13,31 +12,26 @@ type Entry = { desired: Identifiers; before: ClusterNode | undefined; isPinned: 
  * Returns the stored node that each entry continues, or undefined for a new one. An entry continues the node that has its identifiers. If no
  * node has them, the hardware was replaced, and the entry continues the node that it names, unless that node's machine has another name now.
  */
-export function* continuedNodes(
-  entries: readonly Entry[],
-  stored: Directory,
-): Steps<(ClusterNode | undefined)[]> {
+export function continuedNodes(entries: readonly Entry[], stored: Directory): (ClusterNode | undefined)[] {
   const found = new Map<Entry, ClusterNode>();
   const taken = new Set<ClusterNode>();
-  const assign = (find: (entry: Entry) => ClusterNode | undefined): Steps<void> =>
-    eachInSteps(
-      entries.filter((entry) => !found.has(entry)),
-      (entry) => {
-        const node = find(entry);
-        if (node === undefined || taken.has(node)) return;
-        found.set(entry, node);
-        taken.add(node);
-      },
-    );
-  yield* assign(({ before, isPinned }) => (isPinned ? before : undefined));
+  const assign = (find: (entry: Entry) => ClusterNode | undefined): void => {
+    for (const entry of entries) {
+      const node = found.has(entry) ? undefined : find(entry);
+      if (node === undefined || taken.has(node)) continue;
+      found.set(entry, node);
+      taken.add(node);
+    }
+  };
+  assign(({ before, isPinned }) => (isPinned ? before : undefined));
   for (const { of, find } of identifierKinds) {
     const ownersOf = ({ desired, isPinned }: Entry): ClusterNode[] =>
       isPinned ? [] : of(desired).flatMap((identifier) => find(stored, identifier) ?? []);
     // A machine that keeps its name comes first, because one of its NICs may have moved to another machine.
-    yield* assign((entry) => ownersOf(entry).find((node) => node === entry.before));
-    yield* assign((entry) => ownersOf(entry).find((node) => !taken.has(node)));
+    assign((entry) => ownersOf(entry).find((node) => node === entry.before));
+    assign((entry) => ownersOf(entry).find((node) => !taken.has(node)));
   }
-  yield* assign(({ before }) => before);
+  assign(({ before }) => before);
   return entries.map((entry) => found.get(entry));
 }
 

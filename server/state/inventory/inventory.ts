@@ -1,7 +1,7 @@
 import pLimit from "p-limit";
 import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
-import { filterInSteps, inSlices, mapInSlices, mapInSteps } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import { rejection, similarityKey } from "../model/inventory-errors.ts";
@@ -54,7 +54,7 @@ export type InventoryDeps = {
   /** Renders the overlays of some nodes in a proposed inventory, and returns the errors. */
   renderErrors: (nodes: readonly ClusterNode[], directory: Directory) => Promise<readonly ValidationError[]>;
   /** Returns nodes whose templates may fail in a proposed inventory because of a change to other nodes or to groups. */
-  dependentNodes?: (stored: Directory, proposed: Directory) => Promise<readonly ClusterNode[]>;
+  dependentNodes?: (stored: Directory, proposed: Directory) => readonly ClusterNode[];
   /** Returns the new errors of nodes whose root file or partitions would not fit in their memory or on their disks. */
   fitErrors?: (nodes: readonly ClusterNode[], proposed: Directory) => Promise<readonly ValidationError[]>;
   /** Returns the new errors of nodes whose files could not be installed over their image, or are rejected by its programs. */
@@ -136,12 +136,10 @@ export class Inventory {
     const { directory, store } = this.#deps;
     const [groups, stored] = [directory.groups(), directory.nodes()];
     const keys = await store.sshHostKeys();
-    const nodes = await inSlices(
-      mapInSteps(stored, ({ id, sshPublicKey: _key, addedAtMs: _added, ...node }) => {
-        const sshHostKey = keys.get(id);
-        return sshHostKey === undefined ? node : { ...node, sshHostKey };
-      }),
-    );
+    const nodes = stored.map(({ id, sshPublicKey: _key, addedAtMs: _added, ...node }) => {
+      const sshHostKey = keys.get(id);
+      return sshHostKey === undefined ? node : { ...node, sshHostKey };
+    });
     const services = directory.services();
     return { groups, nodes, ...(services.length === 0 ? {} : { services }) };
   }
@@ -151,25 +149,18 @@ export class Inventory {
     const { directory, view } = this.#deps;
     const [groups, nodes, { lineage }] = [directory.groups(), directory.nodes(), directory];
     const { site } = view();
-    const addresses = await inSlices(
-      mapInSteps(nodes, (node) =>
-        [
-          { path: ["node", node.name, "ip"], message: addressError(node.ip, site) },
-          {
-            path: ["node", node.name, "settings", "bmc", "address"],
-            message: bmcReservationError(node, site),
-          },
-        ].flatMap(({ path, message }) => (message === undefined ? [] : [{ path, message }])),
-      ),
+    const addresses = nodes.map((node) =>
+      [
+        { path: ["node", node.name, "ip"], message: addressError(node.ip, site) },
+        {
+          path: ["node", node.name, "settings", "bmc", "address"],
+          message: bmcReservationError(node, site),
+        },
+      ].flatMap(({ path, message }) => (message === undefined ? [] : [{ path, message }])),
     );
-    const found = await inSlices(inventoryErrors({ groups, nodes, site, lineage }));
-    const refused = [
-      ...(await inSlices(sizeErrors({ groups, nodes }))),
-      ...(await inSlices(storedTextErrors(view()))),
-    ];
-    const rendered = await inSlices(
-      filterInSteps(nodes, (node) => usesHeadFiles(effectiveSettings(node, directory))),
-    );
+    const found = inventoryErrors({ groups, nodes, site, lineage });
+    const refused = [...sizeErrors({ groups, nodes }), ...storedTextErrors(view())];
+    const rendered = nodes.filter((node) => usesHeadFiles(effectiveSettings(node, directory)));
     return [
       ...addresses.flat(),
       ...found,
@@ -226,12 +217,9 @@ export class Inventory {
     const isChanged = (node: ClusterNode): boolean =>
       changedIds.has(node.id) ||
       proposed.lineage(node.groups).some(({ group }) => changedGroups.has(group.name));
-    const affected = await inSlices(
-      filterInSteps(
-        proposed.nodes(),
-        (node) => isChanged(node) && usesHeadFiles(effectiveSettings(node, proposed)),
-      ),
-    );
+    const affected = proposed
+      .nodes()
+      .filter((node) => isChanged(node) && usesHeadFiles(effectiveSettings(node, proposed)));
     const errors = await this.newTemplateErrors(affected, proposed);
     if (errors.length > 0)
       throw new AppError("invalid", rejection.templates, { errors, reason: { code: "template-errors" } });
@@ -243,8 +231,7 @@ export class Inventory {
     proposed: Directory,
   ): Promise<readonly ValidationError[]> => {
     const { directory, renderErrors, dependentNodes } = this.#deps;
-    const others =
-      changed.length < proposed.nodes().length ? await dependentNodes?.(directory, proposed) : [];
+    const others = changed.length < proposed.nodes().length ? dependentNodes?.(directory, proposed) : [];
     const nodes = [...new Set([...changed, ...(others ?? [])])];
     const errors = await renderErrors(nodes, proposed);
     if (errors.length === 0) return errors;
@@ -272,7 +259,7 @@ export class Inventory {
     const { directory } = this.#deps;
     await this.#warnAboutUsedAddresses(change, warn);
     const proposed = withGroupsAndSiteFiles(directory, change);
-    for (const warning of await inSlices(movedBmcs(change, directory, proposed))) warn(warning);
+    for (const warning of movedBmcs(change, directory, proposed)) warn(warning);
     const affected = [
       ...(await changedNodes(change)),
       ...(await inheritingNodes(change, directory, proposed)),
@@ -283,18 +270,16 @@ export class Inventory {
   }
 
   async #warnAboutUsedAddresses(change: Partial<Change>, warn: Warn): Promise<void> {
-    for (const warning of await inSlices(addressesInUse(change, this.#deps.view()))) warn(warning);
+    for (const warning of addressesInUse(change, this.#deps.view())) warn(warning);
     await this.#probes.probe(readdressed(change).map(({ ip }) => ip));
-    for (const warning of await inSlices(addressesThatReply(change, this.#viewWithProbes()))) warn(warning);
+    for (const warning of addressesThatReply(change, this.#viewWithProbes())) warn(warning);
   }
 
   async #spaceErrors(
     affected: readonly ClusterNode[],
     proposed: Directory,
   ): Promise<readonly ValidationError[]> {
-    const nodes = await inSlices(
-      filterInSteps(affected, (node) => needsSpace(effectiveSettings(node, proposed))),
-    );
+    const nodes = affected.filter((node) => needsSpace(effectiveSettings(node, proposed)));
     if (nodes.length === 0) return [];
     return (await this.#deps.fitErrors?.(nodes, proposed)) ?? [];
   }
@@ -305,9 +290,7 @@ export class Inventory {
     proposed: Directory,
     warn: Warn,
   ): Promise<readonly ValidationError[]> {
-    const nodes = await inSlices(
-      filterInSteps(affected, (node) => effectiveSettings(node, proposed).files !== undefined),
-    );
+    const nodes = affected.filter((node) => effectiveSettings(node, proposed).files !== undefined);
     const fileSets = new Set(nodes.map((node) => effectiveSettings(node, proposed).files));
     const hasTemplates = [...fileSets].some((files = {}) => usesHeadFiles({ files }));
     // A template can read the other nodes too, so it needs the whole proposed inventory.
@@ -330,7 +313,7 @@ export class Inventory {
     proposed.applySiteFiles(updatedSiteFiles(directory.siteFiles(), partial.siteFiles ?? []));
     proposed.applyGroups([...directory.groups(), ...savedGroups.map(({ after }) => after)]);
     for (const { name } of removedGroups) proposed.applyGroups([], name);
-    await inSlices(proposed.applyInSteps([...directory.nodes().filter(({ id }) => !ids.has(id)), ...nodes]));
+    proposed.apply([...directory.nodes().filter(({ id }) => !ids.has(id)), ...nodes]);
     return proposed;
   }
 
@@ -355,9 +338,7 @@ export class Inventory {
     this.#changeNumber = number;
 
     const { directory } = this.#deps;
-    await inSlices(
-      directory.applyInSteps([...change.updated.map(({ after }) => after), ...added], stored.removedIds),
-    );
+    directory.apply([...change.updated.map(({ after }) => after), ...added], stored.removedIds);
     this.#indexSharedObjects(stored);
     records?.prune(stored.removedIds);
     // Nothing may be awaited between indexing a node and this step: a report that arrived first would replace its records.
@@ -380,7 +361,7 @@ export class Inventory {
       atMs: this.#deps.view().nowMs,
       summary: summaryOf(change),
       lines: shortened(lines, linesKept),
-      before: await inSlices(beforeOf(change)),
+      before: beforeOf(change),
       removedIds: change.removed.map(({ id }) => id),
     });
   }
@@ -416,7 +397,7 @@ export class Inventory {
           : [{ id: node.id, key, after: { ...node, sshPublicKey: key.publicKey } }];
       });
       await store.saveHostKeys(changed);
-      await inSlices(directory.applyInSteps(changed.map(({ after }) => after)));
+      directory.apply(changed.map(({ after }) => after));
     });
   }
 

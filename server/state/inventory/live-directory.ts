@@ -1,6 +1,5 @@
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
-import { eachInSteps, sortInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import type { HttpService } from "../model/http-service.ts";
 import { type Lineage, lineagesOf } from "../model/lineage.ts";
@@ -11,18 +10,15 @@ import type { Serial } from "../model/serial-number.ts";
 import { bmcReservation } from "../model/settings/bmc.ts";
 import type { SiteFiles } from "../model/site-files.ts";
 
-/** A larger change builds a new index instead. */
-const appliedAtOnce = 2000;
-
 /** The in-memory index of the inventory. It is updated only after a change has been committed to the database. */
 export class LiveDirectory implements Directory {
-  #byId = new Map<number, ClusterNode>();
-  #byMac = new Map<Mac, ClusterNode>();
-  #byIdentifier = new Map<Identifier, ClusterNode>();
-  #bySerial = new Map<Serial, ClusterNode>();
-  #byIp = new Map<Ipv4, ClusterNode>();
-  #byBmc = new Map<Mac | Ipv4, ClusterNode>();
-  #byName = new Map<string, ClusterNode>();
+  readonly #byId = new Map<number, ClusterNode>();
+  readonly #byMac = new Map<Mac, ClusterNode>();
+  readonly #byIdentifier = new Map<Identifier, ClusterNode>();
+  readonly #bySerial = new Map<Serial, ClusterNode>();
+  readonly #byIp = new Map<Ipv4, ClusterNode>();
+  readonly #byBmc = new Map<Mac | Ipv4, ClusterNode>();
+  readonly #byName = new Map<string, ClusterNode>();
   readonly #groups = new Map<string, Group>();
   #sorted: readonly ClusterNode[] = [];
   #services: readonly HttpService[] = [];
@@ -60,24 +56,6 @@ export class LiveDirectory implements Directory {
       this.#sorted.filter((node) => !gone.has(node.id)),
       sortByName(saved),
     );
-  }
-
-  /** Like `apply`, for changes of any size. Readers see the old nodes until the last step; nothing else may change them meanwhile. */
-  *applyInSteps(saved: readonly ClusterNode[], removedIds: readonly number[] = []): Steps<void> {
-    if (saved.length + removedIds.length <= appliedAtOnce) return this.apply(saved, removedIds);
-    const gone = new Set([...removedIds, ...saved.map((node) => node.id)]);
-    const nodes = [...this.#sorted.filter((node) => !gone.has(node.id)), ...saved];
-    const next = new LiveDirectory();
-    yield* eachInSteps(nodes, (node) => next.#index(node));
-    this.#sorted = yield* sortInSteps(nodes, (a, b) => naturalOrder(a.name, b.name));
-    this.#byId = next.#byId;
-    this.#byName = next.#byName;
-    this.#bySerial = next.#bySerial;
-    this.#byIp = next.#byIp;
-    this.#byBmc = next.#byBmc;
-    this.#byMac = next.#byMac;
-    this.#byIdentifier = next.#byIdentifier;
-    this.#revision += 1;
   }
 
   applyGroups(saved: readonly Group[], removed?: string): void {

@@ -2,7 +2,7 @@ import { AppError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import type { Mac } from "../../base/lib/mac.ts";
-import { inSlices, mapInSlices, mapInSteps, pacer, type Steps } from "../../base/lib/steps.ts";
+import { mapInSlices, pacer } from "../../base/lib/steps.ts";
 import type { AddNodesRequest } from "../model/change-requests.ts";
 import type { Directory } from "../model/directory.ts";
 import { bracketedRange } from "../model/host-name.ts";
@@ -36,7 +36,7 @@ export async function planNewNodes(request: AddNodesRequest, view: InventoryView
   const discovered = discoveredMacs(request, names.length, view, below(report, ["fromDiscovered"]));
   const ips =
     request.ip === undefined
-      ? await inSlices(chooseAddresses(discovered, perNode.macs, names.length, view, below(report, ["ip"])))
+      ? chooseAddresses(discovered, perNode.macs, names.length, view, below(report, ["ip"]))
       : perNode.ips;
   validateGroupNames(request, view, report);
   const original = request.like === undefined ? undefined : nodeNamed(request.like, view.directory);
@@ -45,7 +45,7 @@ export async function planNewNodes(request: AddNodesRequest, view: InventoryView
 
   // Each node needs an SSH host key, so a large request with errors fails before the keys are generated.
   if (names.length > limits.errors) {
-    await inSlices(checkManyAddresses(ips ?? [], view, report));
+    checkManyAddresses(ips ?? [], view, report);
     errors.throwIfAny(rejection.addNodes(request.range));
   }
 
@@ -134,22 +134,22 @@ function discoveredMacs(
  * Returns an address for each node, or undefined after an error. The head chooses free ones if it is the DHCP server.
  * In proxy mode they are the addresses that the other DHCP server gave to the discovered machines.
  */
-function* chooseAddresses(
+function chooseAddresses(
   discovered: readonly Mac[],
   givenMacs: (index: number) => readonly Mac[],
   count: number,
   view: InventoryView,
   report: Report,
-): Steps<readonly Ipv4[] | undefined> {
+): readonly Ipv4[] | undefined {
   const { site, directory, runningAt } = view;
   const leases = new Map<Mac | undefined, Ipv4 | undefined>(view.discovered.map(({ mac, ip }) => [mac, ip]));
   const leasedIps = Array.from({ length: count }, (_, index) => leases.get(discovered[index]));
   if (site.dhcp.mode === "server") {
-    const ipsInSettings = yield* addressesInSettings(directory.nodes(), directory);
+    const ipsInSettings = addressesInSettings(directory.nodes(), directory);
     const isTaken = (ip: Ipv4): boolean =>
       (directory.byIp(ip) ?? runningAt?.(ip)) !== undefined || ipsInSettings.has(ip);
-    const ownMacs = yield* mapInSteps(leasedIps, (_, index) => givenMacs(index));
-    return yield* freeIps(leasedIps, new Set(ownMacs.flat()), view, isTaken, report);
+    const ownMacs = leasedIps.map((_, index) => givenMacs(index));
+    return freeIps(leasedIps, new Set(ownMacs.flat()), view, isTaken, report);
   }
   if (leasedIps.every((ip) => ip !== undefined)) return leasedIps;
   report([], "is required in proxy mode; specify the address that the other DHCP server assigns to the node");
@@ -173,10 +173,8 @@ function sharedValues(
 }
 
 /** Reports unusable addresses as one error if they are too many to list. */
-function* checkManyAddresses(ips: readonly Ipv4[], { site }: InventoryView, report: Report): Steps<void> {
-  const messages = (yield* mapInSteps(ips, (ip) => addressError(ip, site))).filter(
-    (message) => message !== undefined,
-  );
+function checkManyAddresses(ips: readonly Ipv4[], { site }: InventoryView, report: Report): void {
+  const messages = ips.map((ip) => addressError(ip, site)).filter((message) => message !== undefined);
   if (messages.length > limits.errors)
     report(
       ["ip"],

@@ -1,6 +1,5 @@
 import { createHash } from "node:crypto";
 import { AppError } from "../../base/lib/errors.ts";
-import { eachInSteps, mapInSteps, sortInSteps, type Steps } from "../../base/lib/steps.ts";
 import { option } from "../dhcp-options/option-table.ts";
 import { namesText } from "../model/names-text.ts";
 import type { PlanResponse, PlannedChange } from "../model/responses/changes.ts";
@@ -33,30 +32,30 @@ export function planHash(newest: number, text: string): string {
 }
 
 /** Builds the plan for a target: the changes, and the nodes that need a reboot. */
-export function* planResponse(
+export function planResponse(
   target: Target,
   directory: Directory,
   { hash, isUp }: { hash: string; isUp: (node: ClusterNode) => boolean },
-): Steps<PlanResponse> {
-  const { groups, nodes, services } = yield* differencesOf(target, target.secret);
+): PlanResponse {
+  const { groups, nodes, services } = differencesOf(target, target.secret);
   const byName = (one: { name: string }, other: { name: string }): number =>
     naturalOrder(one.name, other.name);
   return {
     hash,
     groups: groups.toSorted(byName),
-    nodes: yield* sortInSteps(yield* mapInSteps(nodes, (node) => markChosen(node, target)), byName),
+    nodes: nodes.map((node) => markChosen(node, target)).toSorted(byName),
     ...(services && { services: services.toSorted(byName) }),
-    ...(yield* effectsOf(target, directory, isUp, target.directory)),
+    ...effectsOf(target, directory, isUp, target.directory),
     ...runningNodesOf(target, directory, isUp),
     applied: false,
   };
 }
 
 /** Returns the old and new values of a change. */
-export function* differencesOf(
+export function differencesOf(
   change: Change,
   secret: SecretFiles,
-): Steps<Pick<PlanResponse, "groups" | "nodes" | "services">> {
+): Pick<PlanResponse, "groups" | "nodes" | "services"> {
   const { added, updated, removed, savedGroups, removedGroups } = change;
   const renamed = change.renamesGroup === true ? removedGroups[0] : undefined;
   const groups = [
@@ -64,9 +63,9 @@ export function* differencesOf(
     ...removedGroups.flatMap((group) => (group === renamed ? [] : diffGroup(group, undefined, secret))),
   ];
   const nodes = [
-    ...(yield* mapInSteps(added, (node) => diffNode(undefined, node, secret))),
-    ...(yield* mapInSteps(updated, ({ before, after }) => diffNode(before, after, secret))),
-    ...(yield* mapInSteps(removed, (node) => diffNode(node, undefined, secret))),
+    ...added.map((node) => diffNode(undefined, node, secret)),
+    ...updated.map(({ before, after }) => diffNode(before, after, secret)),
+    ...removed.map((node) => diffNode(node, undefined, secret)),
   ];
   const services = [
     ...change.savedServices.map(({ before, after }) => diffService(before, after)),
@@ -95,12 +94,12 @@ function markChosen(node: PlannedChange, { chosenAddresses }: Target): PlannedCh
 }
 
 /** Returns the nodes that inherit a change, and those that need a boot for it. `proposed` is required if site files change. */
-export function* effectsOf(
+export function effectsOf(
   { updated, removed, savedGroups, removedGroups, siteFiles }: Change,
   stored: Directory,
   isUp: (node: ClusterNode) => boolean,
   proposed: Directory = withGroups(stored, { savedGroups, removedGroups }),
-): Steps<Pick<PlanResponse, "inheritedBy" | "reboots">> {
+): Pick<PlanResponse, "inheritedBy" | "reboots"> {
   const changedGroups = new Set(
     [...savedGroups.map(({ after }) => after), ...removedGroups].map(({ name }) => name),
   );
@@ -112,8 +111,8 @@ export function* effectsOf(
   const inheritedBy: string[] = [];
   const reboots: PlanResponse["reboots"][number][] = [];
   const isShared = changedGroups.size + siteFiles.length > 0;
-  yield* eachInSteps(isShared ? stored.nodes() : replacements.keys(), (before) => {
-    if (gone.has(before)) return;
+  for (const before of isShared ? stored.nodes() : replacements.keys()) {
+    if (gone.has(before)) continue;
     const after = replacements.get(before) ?? before;
     const inheritsChange = inherits(before, stored) || inherits(after, proposed);
     if (inheritsChange) inheritedBy.push(after.name);
@@ -123,9 +122,9 @@ export function* effectsOf(
         : [];
     const because = [...values.map(({ path }) => path), ...templatesOf(after)];
     if (because.length > 0) reboots.push({ node: after.name, up: isUp(before), because });
-  });
+  }
   // A renamed node belongs at the position of its new name.
-  const sorted = yield* sortInSteps(reboots, (one, other) => naturalOrder(one.node, other.node));
+  const sorted = reboots.toSorted((one, other) => naturalOrder(one.node, other.node));
   return inheritedBy.length === 0 ? { reboots: sorted } : { inheritedBy, reboots: sorted };
 }
 

@@ -1,5 +1,4 @@
 import { AppError } from "../../base/lib/errors.ts";
-import { eachInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { PlanResponse } from "../model/responses/changes.ts";
@@ -14,11 +13,11 @@ type Note = (change: SecretChange["change"], path: string, owner: string) => voi
 type Owner = { name: string; settings?: Settings };
 
 /** Returns the secrets that a change would lose or publish. A diff cannot show that, so the administrator has to confirm it. */
-export function* secretChanges(
+export function secretChanges(
   target: Target,
   stored: Directory,
   isRollback: boolean,
-): Steps<Pick<PlanResponse, "secrets">> {
+): Pick<PlanResponse, "secrets"> {
   const paths = secretPathsOf([...stored.groups(), ...stored.nodes()]);
   if (paths.size === 0) return {};
   const found = new Map<string, SecretChange & { owners: string[] }>();
@@ -27,8 +26,8 @@ export function* secretChanges(
     if (change !== "replaced" || isRollback)
       found.getOrInsert(`${change} ${path}`, { path, change, owners: [] }).owners.push(owner);
   };
-  yield* noteLost(target, paths, note);
-  yield* notePublished(target, stored, paths, note);
+  noteLost(target, paths, note);
+  notePublished(target, stored, paths, note);
   return found.size === 0 ? {} : { secrets: [...found.values()] };
 }
 
@@ -65,7 +64,7 @@ export function checkSecrets(
   );
 }
 
-function* noteLost(target: Target, paths: ReadonlySet<string>, note: Note): Steps<void> {
+function noteLost(target: Target, paths: ReadonlySet<string>, note: Note): void {
   const changes: { before?: Owner | undefined; after?: Owner; prefix?: string }[] = [
     ...target.savedGroups.map((group) => ({ ...group, prefix: "@" })),
     ...target.removedGroups.map((before) => ({ before, prefix: "@" })),
@@ -77,40 +76,35 @@ function* noteLost(target: Target, paths: ReadonlySet<string>, note: Note): Step
     new Map([...secretsOf(owner?.settings, among)].map(([path, value]) => [path, JSON.stringify(value)]));
   // A secret that moves to another path, or from nodes to their group, is not lost.
   const moved = new Set<string>();
-  yield* eachInSteps(changes, ({ before, after }) => {
+  for (const { before, after } of changes) {
     const old = valuesOf(before, target.secret);
     for (const [path, value] of valuesOf(after, target.secret)) if (old.get(path) !== value) moved.add(value);
-  });
-  yield* eachInSteps(changes, ({ before, after, prefix = "" }) => {
+  }
+  for (const { before, after, prefix = "" } of changes) {
     const now = valuesOf(after, paths);
     for (const [path, value] of valuesOf(before, paths)) {
       if (now.get(path) === value || moved.has(value)) continue;
       note(now.has(path) ? "replaced" : "removed", path, `${prefix}${(after ?? before)?.name}`);
     }
-  });
+  }
 }
 
 /** Notes the files that nodes would get without the field `secret`, although their path, content or template is secret now. */
-function* notePublished(
-  target: Target,
-  stored: Directory,
-  paths: ReadonlySet<string>,
-  note: Note,
-): Steps<void> {
+function notePublished(target: Target, stored: Directory, paths: ReadonlySet<string>, note: Note): void {
   const contents = new Set<string | undefined>();
   const templates = new Set<string | undefined>();
   const filesOf = (node: ClusterNode | undefined, directory: Directory) =>
     (node && effectiveSettings(node, directory).files) ?? {};
-  yield* eachInSteps(stored.nodes(), (node) => {
+  for (const node of stored.nodes()) {
     const files = filesOf(node, stored);
     for (const path of paths) {
       const { secret, content, template } = files[path] ?? {};
       if (secret === true && template !== undefined) templates.add(template);
       if (secret === true && content !== undefined) contents.add(copyKeyOf(content));
     }
-  });
+  }
   contents.delete(undefined);
-  yield* eachInSteps(target.directory.nodes(), (node) => {
+  for (const node of target.directory.nodes()) {
     const [before, after] = [filesOf(stored.byId(node.id), stored), filesOf(node, target.directory)];
     for (const [path, file] of Object.entries(after)) {
       const old = before[path];
@@ -125,5 +119,5 @@ function* notePublished(
       )
         note("published", path, node.name);
     }
-  });
+  }
 }

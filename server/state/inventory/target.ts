@@ -1,7 +1,6 @@
 import type { ValidationError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
-import { eachInSteps, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
@@ -36,39 +35,38 @@ export type Target = Change &
 type Match = { desired: DescribedNode; before: ClusterNode | undefined };
 
 /** Computes and validates the change that leads to a desired state. Does not modify the inventory. */
-export function* planTarget(
+export function planTarget(
   described: Description,
   view: InventoryView,
-): Steps<{ target: Target; errors: readonly ValidationError[] }> {
+): { target: Target; errors: readonly ValidationError[] } {
   const { directory } = view;
   const owners = [...described.groups, ...described.nodes, ...directory.groups(), ...directory.nodes()];
-  const secret = yield* hiddenPathsOf(owners);
+  const secret = hiddenPathsOf(owners);
   const leftOut = described.hasSecrets === true ? new Set<string>() : secretPathsOf(owners);
   const errors = new ErrorList();
   const given = {
     groups: described.groups,
-    matches: yield* matchedNodes(described.nodes, directory.nodes()),
+    matches: matchedNodes(described.nodes, directory.nodes()),
   };
   const wanted = described.merge === true ? withStored(given, view, errors.report) : given;
-  const named =
-    described.isFormer === true ? wanted.matches : yield* withMachines(wanted.matches, described, view);
+  const named = described.isFormer === true ? wanted.matches : withMachines(wanted.matches, described, view);
   const groups = wanted.groups.map((group) => withSettings(group, directory.group(group.name), leftOut));
-  const ips = yield* addressesOf(named, groups, view, errors.report);
+  const ips = addressesOf(named, groups, view, errors.report);
   // The values that the file omits stay with the name, but the identity follows the machine.
   const pinned = new Map(
     described.nodes.flatMap(({ name, machineId }) => (machineId ? [[name, machineId]] : [])),
   );
-  const entries = yield* mapInSteps(named, (match) => ({
+  const entries = named.map((match) => ({
     ...match,
     isPinned: pinned.has(match.desired.name),
   }));
-  const continued = yield* continuedNodes(entries, directory);
-  const matches = yield* mapInSteps(named, ({ desired, before }, at) => ({
+  const continued = continuedNodes(entries, directory);
+  const matches = named.map(({ desired, before }, at) => ({
     desired: before === undefined ? desired : withSettings(desired, before, leftOut),
     before: continued[at],
   }));
   const machineIdOf = machineIdChooser(view, [...pinned.values()]);
-  const nodes = yield* mapInSteps(matches, ({ desired, before }, at) =>
+  const nodes = matches.map(({ desired, before }, at) =>
     before === undefined
       ? newNode(desired, pinned.get(desired.name) ?? machineIdOf(desired), ips[at], view)
       : changedNode(desired, before, ips[at]),
@@ -76,7 +74,7 @@ export function* planTarget(
   const chosenAddresses = new Set(
     named.flatMap(({ desired, before }) => ((desired.ip ?? before?.ip) === undefined ? [desired.name] : [])),
   );
-  const target = yield* targetOf({ groups, nodes, matches, secret, chosenAddresses, view });
+  const target = targetOf({ groups, nodes, matches, secret, chosenAddresses, view });
   const { siteFiles = directory.siteFiles() } = described;
   target.directory.applySiteFiles(siteFiles);
   target.siteFiles = siteFileUpdates(directory.siteFiles(), siteFiles);
@@ -86,7 +84,7 @@ export function* planTarget(
     const { name = "", version } = parseReference(reference) ?? {};
     return (version === undefined && defined.has(name)) || view.hasImage(reference);
   };
-  const found = yield* validateChange(target, { ...view, hasImage }, target.directory, described.isFormer);
+  const found = validateChange(target, { ...view, hasImage }, target.directory, described.isFormer);
   for (const { desired, before } of matches) checkIdentity(desired, before, errors.report);
   const services = planServices(described, { stored: directory, proposed: target.directory }, errors.report);
   return { target: { ...target, ...services }, errors: [...errors.list(), ...found] };
@@ -120,18 +118,18 @@ function withStored({ groups, matches }: Entries, { directory }: InventoryView, 
 }
 
 /** Completes the entries without MAC addresses from the machines that they name. */
-function* withMachines(
+function withMachines(
   matches: readonly Match[],
   { nodes, merge }: Description,
   view: InventoryView,
-): Steps<Match[]> {
+): Match[] {
   const byName = new Map<string, DescribedNode>();
   const listed = new Set<Mac>();
-  yield* eachInSteps(nodes, (node) => {
+  for (const node of nodes) {
     byName.set(node.name, node);
     for (const mac of node.macs) listed.add(mac);
-  });
-  return yield* mapInSteps(matches, ({ desired, before }) => {
+  }
+  return matches.map(({ desired, before }) => {
     const entry = { given: byName.get(desired.name) ?? desired, before, isMerge: merge === true, listed };
     return { desired: withMachine(desired, entry, view), before };
   });
@@ -150,31 +148,32 @@ function withSettings<T extends Group | DescribedNode>(
  * Finds the stored node that supplies each entry's omitted values: by machine ID if given, otherwise by name, then by serial number or MAC address, which detects
  * renames. A node with the same name but a different machine ID is a different node.
  */
-function* matchedNodes(desired: readonly DescribedNode[], nodes: readonly ClusterNode[]): Steps<Match[]> {
+function matchedNodes(desired: readonly DescribedNode[], nodes: readonly ClusterNode[]): Match[] {
   const left = new Set(nodes);
   const byId = new Map<string, ClusterNode>();
   const byName = new Map<string, ClusterNode>();
-  yield* eachInSteps(nodes, (node) => {
+  for (const node of nodes) {
     byId.set(node.machineId, node);
     byName.set(node.name, node);
-  });
+  }
   const found = new Map<DescribedNode, ClusterNode>();
-  const match = (find: (node: DescribedNode) => ClusterNode | undefined): Steps<void> =>
-    eachInSteps(desired, (each) => {
+  const match = (find: (node: DescribedNode) => ClusterNode | undefined): void => {
+    for (const each of desired) {
       const node = found.has(each) ? undefined : find(each);
       if (node !== undefined && left.delete(node)) found.set(each, node);
-    });
-  yield* match(({ machineId }) => (machineId === undefined ? undefined : byId.get(machineId)));
-  yield* match(({ name, machineId }) => (machineId === undefined ? byName.get(name) : undefined));
+    }
+  };
+  match(({ machineId }) => (machineId === undefined ? undefined : byId.get(machineId)));
+  match(({ name, machineId }) => (machineId === undefined ? byName.get(name) : undefined));
   const byMac = new Map<string, ClusterNode>();
   const bySerial = new Map<string | undefined, ClusterNode>();
-  yield* eachInSteps(left, (node) => {
+  for (const node of left) {
     if (node.serial !== undefined) bySerial.set(node.serial, node);
     for (const mac of node.macs) byMac.set(mac, node);
-  });
+  }
   if (bySerial.size > 0)
-    yield* match(({ serial, machineId }) => (machineId === undefined ? bySerial.get(serial) : undefined));
-  yield* match(({ macs, machineId }) => {
+    match(({ serial, machineId }) => (machineId === undefined ? bySerial.get(serial) : undefined));
+  match(({ macs, machineId }) => {
     if (machineId !== undefined) return undefined;
     const owners = new Set(macs.flatMap((mac) => byMac.get(mac) ?? []));
     return owners.size === 1 ? [...owners][0] : undefined;
@@ -183,12 +182,12 @@ function* matchedNodes(desired: readonly DescribedNode[], nodes: readonly Cluste
 }
 
 /** Returns each node's address: the desired one, its current one, or the lowest free one. */
-function* addressesOf(
+function addressesOf(
   matches: readonly Match[],
   groups: readonly Group[],
   view: InventoryView,
   report: Report,
-): Steps<(Ipv4 | undefined)[]> {
+): (Ipv4 | undefined)[] {
   const { site, discovered, runningAt } = view;
   const ips = matches.map(({ desired, before }) => desired.ip ?? before?.ip);
   const without = matches.flatMap(({ desired }, at) => (ips[at] === undefined ? [{ desired, at }] : []));
@@ -203,13 +202,13 @@ function* addressesOf(
   }
   const byName = new Map(groups.map((group) => [group.name, group]));
   const desired = matches.map((match) => match.desired);
-  const said = yield* addressesInSettings(desired, { lineage: lineagesOf((name) => byName.get(name)) });
+  const said = addressesInSettings(desired, { lineage: lineagesOf((name) => byName.get(name)) });
   const taken = new Set<string | undefined>([...ips, ...said]);
   const seen = new Map(discovered.map((machine) => [machine.mac, machine.ip]));
   const near = without.map(({ desired }) =>
     desired.macs.map((mac) => seen.get(mac)).find((ip) => ip !== undefined),
   );
-  const free = yield* freeIps(
+  const free = freeIps(
     near,
     new Set(without.flatMap(({ desired }) => desired.macs)),
     view,
@@ -250,18 +249,18 @@ type TargetInput = {
   view: InventoryView;
 };
 
-function* targetOf({
+function targetOf({
   groups,
   nodes,
   matches,
   secret,
   chosenAddresses,
   view: { directory },
-}: TargetInput): Steps<Target> {
+}: TargetInput): Target {
   const now = new LiveDirectory();
   now.applyGroups(groups);
-  yield* now.applyInSteps(yield* mapInSteps(nodes, (node, at) => ("id" in node ? node : asNode(node, at))));
-  const updated = yield* mapInSteps(nodes, (after, at) => {
+  now.apply(nodes.map((node, at) => ("id" in node ? node : asNode(node, at))));
+  const updated = nodes.map((after, at) => {
     const before = matches[at]?.before;
     if (before === undefined || !("id" in after)) return [];
     return isEmptyDiff(diffNode(before, after, secret)) ? [] : [{ before, after }];

@@ -1,7 +1,6 @@
 import { naturalOrder } from "../../../common/natural-order.ts";
 import { ipv4ToNumber, parseIpv4 } from "../../base/lib/ipv4.ts";
 import { nextMac, parseMac } from "../../base/lib/mac.ts";
-import { eachInSteps, type Steps } from "../../base/lib/steps.ts";
 import { nextRelayPort, parseRelayPort } from "./machine-identity.ts";
 import type { PlannedChange } from "./responses/changes.ts";
 
@@ -37,10 +36,10 @@ const sequences: ReadonlyMap<string, CountsUp> = new Map<string, CountsUp>([
 ]);
 
 /** Splits the nodes of a plan into sets that can be printed as one entry: each value is equal for all nodes, or counts up by one. */
-export function* foldChanges(nodes: readonly PlannedChange[]): Steps<PlannedChange[][]> {
+export function foldChanges(nodes: readonly PlannedChange[]): PlannedChange[][] {
   const runs: PlannedChange[][] = [];
   const latestRuns = new Map<string, PlannedChange[]>();
-  yield* eachInSteps(nodes, (node) => {
+  for (const node of nodes) {
     const key = sharedValues(node);
     const run = latestRuns.get(key);
     const previous = run?.at(-1);
@@ -50,7 +49,7 @@ export function* foldChanges(nodes: readonly PlannedChange[]): Steps<PlannedChan
       latestRuns.set(key, next);
       runs.push(next);
     }
-  });
+  }
   return runs;
 }
 

@@ -1,6 +1,5 @@
 import { escapeControls } from "../../../common/escape-controls.ts";
 import { foldNames, namesOf } from "../../../common/fold-names.ts";
-import { eachInSteps, type Steps } from "../../base/lib/steps.ts";
 import { type Difference, type FileDiffs, fileTitle, isFileContent } from "./file-diffs.ts";
 import { foldChanges } from "./plan-sequences.ts";
 import type { PlannedChange, PlanResponse, ValueChange } from "./responses/changes.ts";
@@ -30,13 +29,13 @@ type Writer = {
  * Returns the old and new values. Nodes whose values are equal or count up are listed once, as a range.
  * Without `diffs`, the lines show the content of no file.
  */
-export function* valueLines(
+export function valueLines(
   { groups = [], nodes = [], services = [], siteFiles = [] }: ShownChange,
   diffs?: FileDiffs,
-): Steps<string[]> {
+): string[] {
   const writer: Writer = { lines: [], diffs, printed: new Map() };
-  yield* eachInSteps(groups, (group) => writeChange(writer, `group ${group.name}`, [group]));
-  yield* eachInSteps(yield* foldChanges(nodes), (alike) => writeChange(writer, namesOf(alike), alike));
+  for (const group of groups) writeChange(writer, `group ${group.name}`, [group]);
+  for (const alike of foldChanges(nodes)) writeChange(writer, namesOf(alike), alike);
   for (const service of services) writeChange(writer, `service ${service.name}`, [service]);
   for (const file of siteFiles) {
     const { note, lines } = diffs?.ofSiteFile(file) ?? { note: "", lines: [] };
@@ -62,8 +61,8 @@ export function effectLines({ inheritedBy = [], reboots = [] }: ShownChange): st
 }
 
 /** Returns the values and then the effects. */
-export function* planLines(change: ShownChange, diffs?: FileDiffs): Steps<string[]> {
-  return [...(yield* valueLines(change, diffs)), ...effectLines(change)];
+export function planLines(change: ShownChange, diffs?: FileDiffs): string[] {
+  return [...valueLines(change, diffs), ...effectLines(change)];
 }
 
 const valueIndent = " ".repeat(4);

@@ -1,5 +1,5 @@
 import { clipped } from "../../base/lib/limits.ts";
-import { inSlices, pacer } from "../../base/lib/steps.ts";
+import { pacer } from "../../base/lib/steps.ts";
 import type { HttpService } from "../model/http-service.ts";
 import { type LearnedMachine, learnedMachines } from "../model/learned-machine.ts";
 import type { ActionReport } from "../model/requests.ts";
@@ -110,7 +110,7 @@ export class HistoryStore {
     removedIds,
   }: HistoryRecord): Promise<HistoryWrites> {
     const former = new Packer();
-    const text = await beforeText(await inSlices(packBefore(before, former)));
+    const text = beforeText(packBefore(before, former));
     const linesJson = JSON.stringify(lines);
     const last = (saved: Packer): Write[] => {
       // A content counts for the change that takes it out of the inventory, because that entry is the last one to need it.
@@ -209,7 +209,7 @@ export class HistoryStore {
     const learned = new Map<Serial, LearnedMachine>();
     for (const row of rows) {
       // The digests are replaced below, and only in the values that remain.
-      const before = (await this.#parse(row.before)) as Before;
+      const before = this.#parse(row.before) as Before;
       // Rows are sorted newest first, so the oldest value wins for an object that changed several times.
       for (const [id, node] of before.nodes) nodes.set(id, node ?? undefined);
       for (const [name, group] of before.groups) groups.set(name, group ?? undefined);
@@ -247,7 +247,7 @@ export class HistoryStore {
     };
     const sitePaths = new Set<string>();
     for (const row of rows) {
-      const { nodes, groups, siteFiles = [] } = await this.#parse(row.before);
+      const { nodes, groups, siteFiles = [] } = this.#parse(row.before);
       for (const [, owner] of [...nodes, ...groups])
         if (typeof owner?.settings?.files === "object") addSecrets(owner.settings.files);
       for (const [path, entry] of siteFiles) if (entry?.private === true) sitePaths.add(path);
@@ -258,10 +258,12 @@ export class HistoryStore {
     return { owners: secrets.map((files) => ({ settings: { files } })), sitePaths };
   }
 
-  #parse(before: string): Promise<PackedBefore> {
-    return inSlices(parseBefore(before)).catch((error: unknown) => {
+  #parse(before: string): PackedBefore {
+    try {
+      return parseBefore(before);
+    } catch (error) {
       throw this.#database.health.damaged("a change in the history is invalid", error);
-    });
+    }
   }
 
   /** Returns the number of the first change after `sinceMs` to this node or one of these groups and site files, or undefined if there is none. */

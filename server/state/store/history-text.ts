@@ -1,5 +1,4 @@
 // This is the format of the column `history.before`.
-import { inBatches, mapInSlices, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { HttpService } from "../model/http-service.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
 import type { Settings } from "../model/settings/settings.ts";
@@ -27,59 +26,29 @@ export type PackedBefore = Pick<Before, "services"> & {
   siteFiles?: Pairs<PackedEntry>;
 };
 
-export function* packBefore(before: Before, packer: Packer): Steps<PackedBefore> {
+export function packBefore(before: Before, packer: Packer): PackedBefore {
   return {
     ...before,
-    nodes: yield* packPairs(before.nodes, packer),
-    groups: yield* packPairs(before.groups, packer),
-    siteFiles: yield* mapInSteps(
-      before.siteFiles ?? [],
-      ([path, entry]) => [path, entry && packer.entry(entry)] as const,
-    ),
+    nodes: packPairs(before.nodes, packer),
+    groups: packPairs(before.groups, packer),
+    siteFiles: (before.siteFiles ?? []).map(([path, entry]) => [path, entry && packer.entry(entry)] as const),
   };
 }
 
-function* packPairs<Owner extends { settings?: Settings }>(
+function packPairs<Owner extends { settings?: Settings }>(
   pairs: Pairs<Owner>,
   packer: Packer,
-): Steps<Pairs<Packed<Owner>>> {
-  const packed: Pairs<Packed<Owner>>[number][] = [];
-  for (const [key, owner] of pairs) {
-    packed.push([key, owner && (yield* packer.owner(owner))]);
-    yield;
-  }
-  return packed;
+): Pairs<Packed<Owner>> {
+  return pairs.map(([key, owner]) => [key, owner && packer.owner(owner)]);
 }
 
-/** Serializes the undo data as JSON. Each batch of nodes has its own line, so that the event loop can run between batches. */
-export async function beforeText({
-  nodes,
-  groups,
-  services = [],
-  siteFiles = [],
-}: PackedBefore): Promise<string> {
-  const lines = await mapInSlices(inBatches(nodes, 50), (batch) =>
-    JSON.stringify(batch, asJson).slice(1, -1),
-  );
-  const files = siteFiles.length === 0 ? "" : `"siteFiles":${JSON.stringify(siteFiles)},`;
-  return `{${files}"groups":${JSON.stringify(groups, asJson)},"services":${JSON.stringify(services)},"nodes":[\n${lines.join(",\n")}\n]}`;
+/** Serializes the undo data as JSON. */
+export function beforeText({ nodes, groups, services = [], siteFiles = [] }: PackedBefore): string {
+  return JSON.stringify({ ...(siteFiles.length > 0 && { siteFiles }), groups, services, nodes }, asJson);
 }
 
-/** Parses the result of `beforeText` in steps. It also accepts the single-line JSON that earlier releases wrote. */
-export function* parseBefore(text: string): Steps<PackedBefore> {
-  const [first = "", ...lines] = text.split("\n");
-  const before = JSON.parse(first + (lines.pop() ?? ""), fromJson) as PackedBefore;
-  const nodes = [...before.nodes];
-  for (const line of lines) {
-    nodes.push(
-      ...(JSON.parse(
-        `[${line.endsWith(",") ? line.slice(0, -1) : line}]`,
-        fromJson,
-      ) as PackedBefore["nodes"]),
-    );
-    yield;
-  }
-  return { ...before, nodes };
+export function parseBefore(text: string): PackedBefore {
+  return JSON.parse(text, fromJson) as PackedBefore;
 }
 
 /** JSON replacer that encodes DHCP option bytes as hex. It reads `this[key]`, because `value` is already the result of `toJSON`. */

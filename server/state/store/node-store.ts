@@ -1,7 +1,7 @@
 import type { Selectable } from "kysely";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
-import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { HttpService } from "../model/http-service.ts";
 import type { ClientId, RelayPort, Uuid } from "../model/machine-identity.ts";
@@ -168,9 +168,9 @@ export class NodeStore {
     });
     const idsOf = (pairs: typeof updated): SqlValue[][] => pairs.map((pair) => [pair.after.id]);
     const packer = new Packer();
-    const packedGroups = await inSlices(packer.owners(savedGroups));
-    const packedAfter = await inSlices(packer.owners(after));
-    const packedAdded = await inSlices(packer.owners(added));
+    const packedGroups = await mapInSlices(savedGroups, (group) => packer.owner(group));
+    const packedAfter = await mapInSlices(after, (node) => packer.owner(node));
+    const packedAdded = await mapInSlices(added, (node) => packer.owner(node));
     const packedFiles = await mapInSlices(
       siteFiles.flatMap((file) => file.after ?? []),
       (entry) => packer.entry(entry),

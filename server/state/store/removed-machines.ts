@@ -1,4 +1,4 @@
-import { eachInSteps, inSlices, mapInSlices, pacer } from "../../base/lib/steps.ts";
+import { mapInSlices, pacer } from "../../base/lib/steps.ts";
 import type { Boot, NodeState } from "../model/boot-record.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import { type Identifiers, identifierKinds } from "../model/machine-identifiers.ts";
@@ -134,13 +134,11 @@ export class RemovedMachines {
       last = rows.at(-1)?.key;
     }
     const byIdentifier = new Map<string, string>();
-    await inSlices(
-      eachInSteps(machines, ([id, machine]) => {
-        for (const identifier of identifierKinds.flatMap(({ of }) => of(machine)))
-          if ((machines.get(byIdentifier.get(identifier) ?? "")?.change ?? 0) < machine.change)
-            byIdentifier.set(identifier, id);
-      }),
-    );
+    for (const [id, machine] of machines) {
+      for (const identifier of identifierKinds.flatMap(({ of }) => of(machine)))
+        if ((machines.get(byIdentifier.get(identifier) ?? "")?.change ?? 0) < machine.change)
+          byIdentifier.set(identifier, id);
+    }
     [this.#machines, this.#byIdentifier] = [machines, byIdentifier];
   }
 

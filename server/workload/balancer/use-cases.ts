@@ -5,7 +5,6 @@ import { planServices } from "../../state/inventory/service-change.ts";
 import { ErrorList } from "../../state/inventory/validate/report.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { clipped } from "../../base/lib/limits.ts";
-import { atOnce } from "../../base/lib/steps.ts";
 import { planLines } from "../../state/model/plan-text.ts";
 import type { RemoveServiceRequest, ServiceRequest } from "../../state/model/service-request.ts";
 import type { ChangeResult, PlannedChange } from "../../state/model/responses/changes.ts";
@@ -116,7 +115,7 @@ function edited(before: HttpService | undefined, fields: Omit<ServiceRequest, "d
 function resultOf(diff: PlannedChange, dryRun: boolean): ChangeResult {
   if (isEmptyDiff(diff))
     return { dryRun, changed: [], unchanged: [diff.name], failed: [], lines: [], changes: [] };
-  const lines = atOnce(planLines({ services: [diff] }));
+  const lines = planLines({ services: [diff] });
   return { dryRun, changed: [diff.name], unchanged: [], failed: [], lines, changes: [diff] };
 }
 

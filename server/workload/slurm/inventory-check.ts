@@ -1,6 +1,5 @@
 import { foldNames, namesOf } from "../../../common/fold-names.ts";
 import { AppError, orUndefined } from "../../base/lib/errors.ts";
-import { filterInSteps, inSlices } from "../../base/lib/steps.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import type { ImageCatalog } from "../../state/model/image.ts";
@@ -29,12 +28,9 @@ export async function checkSlurmInventory(deps: Deps, propose: () => Promise<Dir
     node !== undefined &&
     blockedDirectory(node, each) !== undefined &&
     cluster.roleOf(node, each) !== undefined;
-  const blocked = await inSlices(
-    filterInSteps(
-      proposed.nodes(),
-      (node) => isBlockedIn(node, proposed) && !isBlockedIn(directory.byId(node.id), directory),
-    ),
-  );
+  const blocked = proposed
+    .nodes()
+    .filter((node) => isBlockedIn(node, proposed) && !isBlockedIn(directory.byId(node.id), directory));
   checkDirectories(blocked, proposed);
   if (!cluster.runsController) return;
   const enabledIn = (each: Directory): ClusterNode[] =>

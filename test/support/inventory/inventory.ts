@@ -16,7 +16,6 @@ import { inventoryErrors, type Proposed } from "../../../server/state/inventory/
 import type { ValidationError } from "../../../server/base/lib/errors.ts";
 import type { Ipv4 } from "../../../server/base/lib/ipv4.ts";
 import type { Mac } from "../../../server/base/lib/mac.ts";
-import { atOnce } from "../../../server/base/lib/steps.ts";
 import type { RemoveGroupRequest, RemoveNodesRequest } from "../../../server/state/model/change-requests.ts";
 import type { RollbackRequest } from "../../../server/state/model/requests.ts";
 import { ClusterUseCases } from "../../../server/admin/use-cases/cluster.ts";
@@ -149,5 +148,5 @@ export function discoveredMachine(mac: string, firstSeenMs: number): DiscoveredM
 
 /** Returns the errors in the groups and the effective settings of an inventory. */
 export function validateInventory(proposed: Proposed): ValidationError[] {
-  return atOnce(inventoryErrors(proposed));
+  return inventoryErrors(proposed);
 }

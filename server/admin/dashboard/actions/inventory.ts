@@ -6,7 +6,6 @@ import {
 } from "../../../state/inventory/request-text.ts";
 import { ErrorList, type Report } from "../../../state/inventory/validate/report.ts";
 import { AppError } from "../../../base/lib/errors.ts";
-import { inSlices } from "../../../base/lib/steps.ts";
 import { changedFiles } from "../../../state/model/file-diffs.ts";
 import { kernelArgumentSyntax } from "../../../state/model/kernel-argument-list.ts";
 import { planLines } from "../../../state/model/plan-text.ts";
@@ -266,7 +265,7 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
       return {
         hash: plan.hash,
         files: dryRun ? await changedFiles(plan) : [],
-        lines: await inSlices(planLines(plan)),
+        lines: planLines(plan),
         failed: request.force ? [] : running,
         notes: [...secretWarnings(plan), ...(plan.warnings ?? [])],
       };

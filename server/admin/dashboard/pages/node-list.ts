@@ -1,6 +1,6 @@
 import { AppError } from "../../../base/lib/errors.ts";
 import { clipped } from "../../../base/lib/limits.ts";
-import { inSlices, pollSockets, sortInSteps } from "../../../base/lib/steps.ts";
+import { pollSockets } from "../../../base/lib/steps.ts";
 import { rackStates } from "../../../state/problems/node-condition.ts";
 import type { RackNode } from "../../use-cases/rack.ts";
 import { filterNodes, inState, issuesOf } from "../node-filter.ts";
@@ -61,7 +61,7 @@ export const nodeListPage: Page = {
 
 async function sorted(nodes: readonly RackNode[], column: string): Promise<readonly RackNode[]> {
   const key = sortKeys.get(column);
-  return key === undefined ? nodes : inSlices(sortInSteps(nodes, (a, b) => key(b) - key(a)));
+  return key === undefined ? nodes : nodes.toSorted((a, b) => key(b) - key(a));
 }
 
 /** Selects the page with the number `page`, or the one that contains the node `from`. */

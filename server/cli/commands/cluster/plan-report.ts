@@ -1,5 +1,4 @@
 import { foldNames } from "../../../../common/fold-names.ts";
-import { atOnce } from "../../../base/lib/steps.ts";
 import { FileDiffs } from "../../../state/model/file-diffs.ts";
 import { effectLines, valueLines } from "../../../state/model/plan-text.ts";
 import type { PlanResponse, PlannedChange } from "../../../state/model/responses/changes.ts";
@@ -9,7 +8,7 @@ import type { Run } from "../../run.ts";
 
 /** Prints a plan with its warnings. */
 export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
-  const values = atOnce(valueLines(answer, new FileDiffs(answer.privateFiles)));
+  const values = valueLines(answer, new FileDiffs(answer.privateFiles));
   printPlanLines(terminal, values);
   terminal.out(values.length === 0 ? "no changes" : countsText(answer));
   for (const line of effectLines(answer)) terminal.out(line);

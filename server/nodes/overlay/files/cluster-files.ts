@@ -1,5 +1,4 @@
 import type { ValidationError } from "../../../base/lib/errors.ts";
-import { atOnce, inSlices, mapInSteps, type Steps } from "../../../base/lib/steps.ts";
 import { type ClusterNode, isNodeName } from "../../../state/model/node.ts";
 import type { Templates } from "../../../base/template/engine.ts";
 import { columnDigest, type ListedInventory } from "./inventory-digests.ts";
@@ -16,7 +15,6 @@ type Source = { run: (view: object) => string; digest: string };
  */
 export class ClusterFiles {
   readonly #kept = new Map<string, Source & { content: Uint8Array }>();
-  readonly #preparing = new Map<string, Source & { done: Promise<unknown> }>();
   #checked: { nodes: readonly ClusterNode[]; errors: readonly ValidationError[] } | undefined;
 
   /** What would make such a file say something else than it should. */
@@ -26,43 +24,25 @@ export class ClusterFiles {
   }
 
   content(templates: Templates, template: string, view: NodeView, inventory: HostsInventory): Uint8Array {
-    const source = { run: templates.compiled(template), digest: atOnce(hostsDigest(inventory)) };
+    const source = { run: templates.compiled(template), digest: hostsDigest(inventory) };
     const kept = this.#kept.get(template);
     if (kept !== undefined && isSame(kept, source)) return kept.content;
-    const content = Buffer.from(source.run(atOnce(hostsView(view, inventory))));
+    const content = Buffer.from(source.run(hostsView(view, inventory)));
     this.#kept.set(template, { ...source, content });
     return content;
-  }
-
-  /** Renders a file for `content` without holding up the event loop. Concurrent callers share the work. */
-  async prepare(
-    templates: Templates,
-    template: string,
-    view: NodeView,
-    inventory: HostsInventory,
-  ): Promise<void> {
-    const source = { run: templates.compiled(template), digest: await inSlices(hostsDigest(inventory)) };
-    let preparing = this.#preparing.get(template);
-    if (preparing === undefined || !isSame(preparing, source)) {
-      const done = inSlices(hostsView(view, inventory))
-        .then((values) => inSlices(templates.stepwise(template)(values)))
-        .then((text) => this.#kept.set(template, { ...source, content: Buffer.from(text) }));
-      this.#preparing.set(template, (preparing = { ...source, done }));
-    }
-    await preparing.done;
   }
 }
 
 /** Returns a text that changes whenever a variable of these files does. */
-export function* hostsDigest({ nodes, hosts = nodes, head, directory }: HostsInventory): Steps<string> {
-  const listed = yield* listedNodes(hosts, head.name, directory);
-  return JSON.stringify(head) + (yield* columnDigest(listed, "hosts", (node) => node.toJSON()));
+export function hostsDigest({ nodes, hosts = nodes, head, directory }: HostsInventory): string {
+  const listed = listedNodes(hosts, head.name, directory);
+  return JSON.stringify(head) + columnDigest(listed, "hosts", (node) => node.toJSON());
 }
 
 /** Returns the variables of these files. It has nothing of a single node, and nothing that `hostsDigest` does not cover. */
-function* hostsView({ head, domain }: NodeView, inventory: HostsInventory): Steps<object> {
-  const listed = yield* listedNodes(inventory.hosts ?? inventory.nodes, head.name, inventory.directory);
-  return { head, domain, nodes: yield* mapInSteps(listed, (node) => node.toJSON()) };
+function hostsView({ head, domain }: NodeView, inventory: HostsInventory): object {
+  const listed = listedNodes(inventory.hosts ?? inventory.nodes, head.name, inventory.directory);
+  return { head, domain, nodes: listed.map((node) => node.toJSON()) };
 }
 
 function isSame(one: Source, other: Source): boolean {

@@ -1,5 +1,4 @@
-import { createHash } from "node:crypto";
-import { eachInSteps, inBatches, type Steps } from "../../../base/lib/steps.ts";
+import { hash } from "node:crypto";
 import type { ListedNode } from "./listed-node.ts";
 import { siteNames } from "./site-names.ts";
 import type { InventoryRead } from "./template-reads.ts";
@@ -11,29 +10,26 @@ export type ListedInventory = Pick<OverlayInput, "nodes" | "head" | "directory">
 /** The parts of the inventory that a rendering has read, each with its digest at that time. */
 export type InventoryDigests = ReadonlyMap<InventoryRead, string>;
 
-export function* digestsOf(
-  reads: Iterable<InventoryRead>,
-  inventory: ListedInventory,
-): Steps<InventoryDigests> {
+export function digestsOf(reads: Iterable<InventoryRead>, inventory: ListedInventory): InventoryDigests {
   const digests = new Map<InventoryRead, string>();
-  for (const read of reads) digests.set(read, yield* digestOfRead(read, inventory));
+  for (const read of reads) digests.set(read, digestOfRead(read, inventory));
   return digests;
 }
 
 /** Returns true if a rendering would read the same values from this inventory. */
-export function* areUnchanged(digests: InventoryDigests, inventory: ListedInventory): Steps<boolean> {
-  for (const [read, digest] of digests) if ((yield* digestOfRead(read, inventory)) !== digest) return false;
+export function areUnchanged(digests: InventoryDigests, inventory: ListedInventory): boolean {
+  for (const [read, digest] of digests) if (digestOfRead(read, inventory) !== digest) return false;
   return true;
 }
 
-function* digestOfRead(read: InventoryRead, { nodes, head, directory }: ListedInventory): Steps<string> {
+function digestOfRead(read: InventoryRead, { nodes, head, directory }: ListedInventory): string {
   const nameAfter = (kind: string): string | undefined =>
     read.startsWith(`${kind} `) ? read.slice(kind.length + 1) : undefined;
   const [knownGroup, knownVariable] = [nameAfter("known group"), nameAfter("known variable")];
   if (knownGroup !== undefined) return String(siteNames(directory).groups.has(knownGroup));
   if (knownVariable !== undefined) return String(siteNames(directory).variables.has(knownVariable));
   const variable = nameAfter("variable");
-  return yield* columnDigest(yield* listedNodes(nodes, head.name, directory), read, (node) => {
+  return columnDigest(listedNodes(nodes, head.name, directory), read, (node) => {
     if (variable !== undefined) return node.variables[variable];
     return read === "nodes" ? [node.toJSON(), node.groups, node.allGroups] : node.variables;
   });
@@ -42,15 +38,13 @@ function* digestOfRead(read: InventoryRead, { nodes, head, directory }: ListedIn
 const columnDigests = new WeakMap<readonly ListedNode[], Map<string, string>>();
 
 /** Returns the digest of one value of all nodes. It is computed once for each list and column. */
-export function* columnDigest(
+export function columnDigest(
   nodes: readonly ListedNode[],
   column: string,
   valueOf: (node: ListedNode) => unknown,
-): Steps<string> {
+): string {
   const digests = columnDigests.getOrInsertComputed(nodes, () => new Map());
-  const known = digests.get(column);
-  if (known !== undefined) return known;
-  const hash = createHash("sha256");
-  yield* eachInSteps(inBatches(nodes, 200), (batch) => hash.update(JSON.stringify(batch.map(valueOf))));
-  return digests.getOrInsert(column, hash.digest("base64url"));
+  return digests.getOrInsertComputed(column, () =>
+    hash("sha256", JSON.stringify(nodes.map(valueOf)), "base64url"),
+  );
 }

@@ -68,13 +68,6 @@ const rows: readonly Row[] = [
   { path: "/etc/provision/agent.json", template: "agent.json", secret: true },
 ];
 
-/** Returns the templates of a node's files that list all nodes. */
-export function commonTemplates(view: NodeView, input: OverlayInput): string[] {
-  return rows
-    .filter(({ common, when }) => common && (when?.(view, input) ?? true))
-    .map(({ template }) => template);
-}
-
 /** The directory of the archive whose contents the initrd copies onto the root. */
 const rootInArchive = "/provision/root";
 

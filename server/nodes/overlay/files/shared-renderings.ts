@@ -1,4 +1,3 @@
-import { inSlices, type Steps } from "../../../base/lib/steps.ts";
 import type { Templates } from "../../../base/template/engine.ts";
 import { areUnchanged, digestsOf, type InventoryDigests, type ListedInventory } from "./inventory-digests.ts";
 import type { SiteView } from "./site-view.ts";
@@ -31,32 +30,36 @@ export class SharedRenderings {
     view: SiteView,
     inventory: ListedInventory,
   ): Promise<Rendering> {
-    const template = templates.stepwise(name);
+    const template = templates.sliced(name);
     const latest = await this.#latest.get(template);
-    if (latest !== undefined && (await inSlices(appliesTo(latest, view, inventory)))) return latest.rendering;
-    const started = inSlices(render(template(view), view, inventory));
+    if (latest !== undefined && appliesTo(latest, view, inventory)) return latest.rendering;
+    const started = render(template, view, inventory);
     this.#latest.set(template, started);
     return (await started).rendering;
   }
 }
 
-function* appliesTo(latest: Latest, view: SiteView, inventory: ListedInventory): Steps<boolean> {
+function appliesTo(latest: Latest, view: SiteView, inventory: ListedInventory): boolean {
   const { rendering, reads } = latest;
   if (latest.isMixed || ownValues.some((key) => reads.has(key) && latest.view[key] !== view[key]))
     return false;
   // An error may suggest any name of the inventory.
   if ("error" in rendering) return latest.nodes === inventory.nodes;
-  return yield* areUnchanged(rendering.digests, inventory);
+  return areUnchanged(rendering.digests, inventory);
 }
 
-function* render(steps: Steps<string>, view: SiteView, inventory: ListedInventory): Steps<Latest> {
+async function render(
+  template: ReturnType<Templates["sliced"]>,
+  view: SiteView,
+  inventory: ListedInventory,
+): Promise<Latest> {
   const { nodes, directory } = inventory;
   const revision = directory?.revision();
   const reads = new Set<TemplateRead>();
   let rendering: Rendering;
   try {
-    const content = Buffer.from(yield* recordingReads(reads, steps));
-    rendering = { content, digests: yield* digestsOf([...reads].filter(isOfInventory), inventory) };
+    const content = Buffer.from(await template(view, (part) => recordingReads(reads, part)));
+    rendering = { content, digests: digestsOf([...reads].filter(isOfInventory), inventory) };
   } catch (error) {
     rendering = { error };
   }

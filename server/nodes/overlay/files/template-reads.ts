@@ -1,4 +1,3 @@
-import type { Steps } from "../../../base/lib/steps.ts";
 import type { Variables } from "../../../state/model/settings/variables.ts";
 
 /** The values of a template's view that can differ from node to node. */
@@ -18,7 +17,7 @@ export type InventoryRead =
 
 export type TemplateRead = (typeof ownValues)[number] | InventoryRead;
 
-/** The reads of the step that is running. Steps are synchronous, so there is only one at a time. */
+/** The reads of the part of a rendering that is running. Parts are synchronous, so there is only one at a time. */
 let current: Set<TemplateRead> | undefined;
 
 /** A template's view calls this whenever it hands out a value that can change while the head runs. */
@@ -26,17 +25,13 @@ export function noteRead(read: TemplateRead): void {
   current?.add(read);
 }
 
-/** Runs the steps of a rendering, and adds what they read to `reads`. */
-export function* recordingReads<T>(reads: Set<TemplateRead>, steps: Steps<T>): Steps<T> {
-  for (;;) {
-    current = reads;
-    try {
-      const step = steps.next();
-      if (step.done === true) return step.value;
-    } finally {
-      current = undefined;
-    }
-    yield;
+/** Runs a part of a rendering, and adds what it reads to `reads`. */
+export function recordingReads(reads: Set<TemplateRead>, part: () => string): string {
+  current = reads;
+  try {
+    return part();
+  } finally {
+    current = undefined;
   }
 }
 

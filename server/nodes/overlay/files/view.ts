@@ -1,7 +1,6 @@
 import type { StorageConfig } from "../../../../common/contract.ts";
 import { AppError, type ValidationError } from "../../../base/lib/errors.ts";
 import type { Ipv4 } from "../../../base/lib/ipv4.ts";
-import { atOnce, eachInSteps, type Steps } from "../../../base/lib/steps.ts";
 import type { Directory } from "../../../state/model/directory.ts";
 import type { ImageVersion } from "../../../state/model/image.ts";
 import { namedAddresses } from "../../../state/model/node-names.ts";
@@ -137,7 +136,7 @@ export function nodeView(input: OverlayInput, clusterErrors: readonly Validation
       options: sharedMount.options,
     }),
     get nodes() {
-      return atOnce(listedNodes(input.nodes, head.name, input.directory));
+      return listedNodes(input.nodes, head.name, input.directory);
     },
     allGroups: traitsOf(node, input.directory).allGroups,
     names: () => siteNames(input.directory),
@@ -150,22 +149,22 @@ const listed = new WeakMap<
 >();
 
 /** Returns the `nodes` of templates, memoized per inventory. Stored names that would shadow another host are omitted. */
-export function* listedNodes(
+export function listedNodes(
   all: readonly ClusterNode[],
   headName: string,
   directory: Directory | undefined,
-): Steps<NodeView["nodes"]> {
+): NodeView["nodes"] {
   const known = listed.get(all);
   if (known?.headName === headName && known.directory === directory) return known.nodes;
   const nodes: ListedNode[] = [];
-  yield* eachInSteps(all, (node) => {
+  for (const node of all) {
     const { name, ip, sshPublicKey } = node;
-    if (nameClash(name, headName) !== undefined) return;
+    if (nameClash(name, headName) !== undefined) continue;
     const others = directory === undefined ? [] : namedAddresses(node, directory).slice(1);
     const addresses = others.filter((each) => each.name !== headName);
     const listing = { name, ip, hostKey: withoutComment(sshPublicKey), addresses };
     nodes.push(new ListedNode(listing, traitsOf(node, directory)));
-  });
+  }
   listed.set(all, { headName, directory, nodes });
   return nodes;
 }

@@ -2,7 +2,6 @@ import { optionText } from "../../dhcp-options/option-text.ts";
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../../base/lib/ipv4.ts";
 import { limits } from "../../../base/lib/limits.ts";
 import { nextMac } from "../../../base/lib/mac.ts";
-import { sortInSteps, type Steps } from "../../../base/lib/steps.ts";
 import type { DescribedNode } from "../../model/description.ts";
 import { nextRelayPort } from "../../model/machine-identity.ts";
 import { isFixedAddress, mapAddresses, nextLinkAddress } from "../../model/settings/link-addresses.ts";
@@ -12,15 +11,14 @@ import { naturalOrder } from "../../../../common/natural-order.ts";
 export type NodeRun = { range: string; first: DescribedNode; count: number };
 
 /** All nodes in their natural order, those that follow one another and count up in everything folded into one. */
-export function* foldNodes(nodes: readonly DescribedNode[]): Steps<NodeRun[]> {
-  const sorted = yield* sortInSteps(nodes, (one, other) => naturalOrder(one.name, other.name));
+export function foldNodes(nodes: readonly DescribedNode[]): NodeRun[] {
+  const sorted = nodes.toSorted((one, other) => naturalOrder(one.name, other.name));
   const runs: NodeRun[] = [];
   for (let at = 0; at < sorted.length;) {
     const first = sorted[at] as DescribedNode;
     const alike = likeness(first, 0);
     let count = 1;
     for (let next = sorted[at + 1]; next !== undefined; next = sorted[at + count]) {
-      yield;
       if (count === limits.rangeNames || !follows(first, next, count) || likeness(next, count) !== alike)
         break;
       count += 1;

@@ -1,8 +1,7 @@
 import { once } from "node:events";
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from "node:worker_threads";
 import type { ValidationError } from "../../../base/lib/errors.ts";
-import { inSlices, type Steps } from "../../../base/lib/steps.ts";
-import type { DescribedNode, Description } from "../../model/description.ts";
+import type { Description } from "../../model/description.ts";
 import type { SourceFile } from "../../model/source-file.ts";
 import { workerEntryPoints } from "../../../paths.ts";
 import type { ReadDescription } from "../former.ts";
@@ -18,15 +17,12 @@ export type ReadRequest = {
 };
 
 /** `errors` has the errors to report, and `ownErrors` counts all errors of the text itself. */
-type Summary = Pick<Description, "groups" | "services"> & {
+export type ReadMessage = Pick<Description, "groups" | "nodes" | "services"> & {
   errors: readonly ValidationError[];
   ownErrors: number;
   warnings: readonly string[];
   suspects: readonly string[];
 };
-
-/** The thread sends one summary, and then the nodes in batches. */
-export type ReadMessage = Summary | Pick<Description, "nodes">;
 
 /** Errors beyond these are counted, but not located. */
 const mostLocated = 10_000;
@@ -63,7 +59,7 @@ export async function readClusterAside(
   };
 }
 
-async function readInThread(request: Omit<ReadRequest, "port">): Promise<Summary & Description> {
+async function readInThread(request: Omit<ReadRequest, "port">): Promise<ReadMessage> {
   const { port1, port2: port } = new MessageChannel();
   try {
     await once(
@@ -73,20 +69,11 @@ async function readInThread(request: Omit<ReadRequest, "port">): Promise<Summary
       }),
       "exit",
     );
-    return await inSlices(receive(port1));
+    const message = receiveMessageOnPort(port1)?.message as ReadMessage | undefined;
+    if (message === undefined)
+      throw new Error("the worker thread that parses the cluster file exited without a result");
+    return message;
   } finally {
     port1.close();
   }
-}
-
-function* receive(port: MessagePort): Steps<Summary & Description> {
-  const summary = receiveMessageOnPort(port)?.message as Summary | undefined;
-  if (summary === undefined)
-    throw new Error("the worker thread that parses the cluster file exited without a result");
-  const nodes: DescribedNode[] = [];
-  for (let next = receiveMessageOnPort(port); next !== undefined; next = receiveMessageOnPort(port)) {
-    nodes.push(...(next.message as Pick<Description, "nodes">).nodes);
-    yield;
-  }
-  return { ...summary, nodes };
 }

@@ -1,7 +1,7 @@
 import { Document, isCollection, isScalar, Scalar, visit } from "yaml";
 import { escapeControlsInLines } from "../../../../common/escape-controls.ts";
 import { optionNameAndText, readOptionValue } from "../../dhcp-options/option-text.ts";
-import { atOnce, inBatches, mapInSteps, type Steps } from "../../../base/lib/steps.ts";
+import { inBatches, mapInSlices } from "../../../base/lib/steps.ts";
 import type { DescribedNode, Description } from "../../model/description.ts";
 import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
 import { naturalOrder } from "../../../../common/natural-order.ts";
@@ -27,39 +27,40 @@ const longestFlow = 100;
  * machine IDs and host keys, and folds consecutive nodes into ranges.
  */
 export function writeCluster(description: Description, options: { secrets: boolean }): string {
-  return atOnce(writeClusterInSteps(description, options));
+  return piecesOf(description, options).toArray().join("");
 }
 
-/** Like `writeCluster`, for a head that keeps serving meanwhile. */
-export function* writeClusterInSteps(
+/** Works like `writeCluster`, for a head that keeps serving meanwhile. */
+export async function writeClusterInSlices(
+  description: Description,
+  options: { secrets: boolean },
+): Promise<string> {
+  return (await mapInSlices(piecesOf(description, options), (piece) => piece)).join("");
+}
+
+function* piecesOf(
   { groups, nodes, services = [] }: Description,
   { secrets }: { secrets: boolean },
-): Steps<string> {
+): Generator<string> {
   const hidden = secrets ? new Set<string>() : secretPathsOf([...groups, ...nodes]);
-  const shown = yield* mapInSteps(nodes, (node) => (secrets ? node : withoutIdentity(node, hidden)));
+  const shown = secrets ? nodes : nodes.map((node) => withoutIdentity(node, hidden));
   const sorted = [...groups].sort((one, other) => naturalOrder(one.name, other.name));
-  return [
-    formatYaml(new Map([["version", clusterFileVersion]])),
-    yield* sectionText("groups", sorted, (group) => [group.name, groupEntry(group, hidden)]),
-    yield* sectionText("nodes", yield* foldNodes(shown), (run) => [run.range, nodeEntry(run)]),
-    yield* sectionText("services", services, ({ name, ...fields }) => [
-      name,
-      new Map(Object.entries(fields)),
-    ]),
-  ].join("");
+  yield formatYaml(new Map([["version", clusterFileVersion]]));
+  yield* section("groups", sorted, (group) => [group.name, groupEntry(group, hidden)]);
+  yield* section("nodes", foldNodes(shown), (run) => [run.range, nodeEntry(run)]);
+  yield* section("services", services, ({ name, ...fields }) => [name, new Map(Object.entries(fields))]);
 }
 
 /** Renders a top-level map a few entries at a time. An empty one is omitted. */
-function* sectionText<T>(
+function* section<T>(
   key: string,
   items: readonly T[],
   entryOf: (item: T) => readonly [string, unknown],
-): Steps<string> {
+): Generator<string> {
   const heading = `${key}:\n`;
-  const pieces = yield* mapInSteps(inBatches(items, 10), (batch) =>
-    formatYaml(new Map([[key, new Map(batch.map(entryOf))]])).slice(heading.length),
-  );
-  return items.length === 0 ? "" : heading + pieces.join("");
+  if (items.length > 0) yield heading;
+  for (const batch of inBatches(items, 10))
+    yield formatYaml(new Map([[key, new Map(batch.map(entryOf))]])).slice(heading.length);
 }
 
 function withoutIdentity(node: DescribedNode, hidden: ReadonlySet<string>): DescribedNode {

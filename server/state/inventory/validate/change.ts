@@ -1,7 +1,6 @@
 import type { FieldPath, ValidationError } from "../../../base/lib/errors.ts";
 import { formatIpv4Range, type Ipv4, subnetContains } from "../../../base/lib/ipv4.ts";
 import type { Mac } from "../../../base/lib/mac.ts";
-import { filterInSteps, mapInSteps, type Steps } from "../../../base/lib/steps.ts";
 import { referenceLengthError } from "../../model/image-reference.ts";
 import type { Directory } from "../../model/directory.ts";
 import { type Lineage, lineagesOf } from "../../model/lineage.ts";
@@ -27,19 +26,19 @@ import { validateKernelArguments, validateText } from "./text.ts";
  * A cluster file describes the whole inventory and passes it as `result`. Then any of its nodes can be reported for a duplicate, and the
  * settings of every updated node are validated. A rollback also passes `restores`: it may bring back text that was once accepted.
  */
-export function* validateChange(
+export function validateChange(
   change: Change,
   view: InventoryView,
   result?: Directory,
   restores = false,
-): Steps<ValidationError[]> {
+): ValidationError[] {
   const errors = new ErrorList();
   const { report } = errors;
   const proposed =
     result === undefined
       ? withChange(view.directory, change)
       : { groups: result.groups(), nodes: result.nodes(), lineage: result.lineage };
-  const tooLarge = yield* sizeErrors(proposed, view.directory);
+  const tooLarge = sizeErrors(proposed, view.directory);
   if (tooLarge.length > 0) return tooLarge;
   for (const { before, after } of change.savedGroups) {
     const own = below(report, ["group", after.name]);
@@ -47,7 +46,7 @@ export function* validateChange(
     validateChangedValues(before, after, view, own);
   }
   const nodes = [...change.added.map((after) => ({ before: undefined, after })), ...change.updated];
-  yield* mapInSteps(nodes, ({ before, after }) => {
+  for (const { before, after } of nodes) {
     const own = below(report, ["node", after.name]);
     const message = after.ip === before?.ip ? undefined : addressError(after.ip, view.site);
     if (message !== undefined) own(["ip"], message);
@@ -55,25 +54,22 @@ export function* validateChange(
     if (bmcMessage !== undefined && bmcMessage !== (before && bmcReservationError(before, view.site)))
       own(["settings", "bmc", "address"], bmcMessage);
     validateChangedValues(before, after, view, own);
-  });
-  if (!restores) yield* validateText(change, view, proposed.lineage, report);
+  }
+  if (!restores) validateText(change, view, proposed.lineage, report);
   if (result === undefined) {
-    const moved = yield* filterInSteps(
-      change.updated,
-      ({ before, after }) => identityKey(before) !== identityKey(after),
-    );
+    const moved = change.updated.filter(({ before, after }) => identityKey(before) !== identityKey(after));
     const replaced = new Set(moved.map(({ before }) => before));
     const claimants = [...change.added, ...moved.map(({ after }) => after)];
-    yield* validateUnique(claimants, { directory: view.directory, replaced }, report);
+    validateUnique(claimants, { directory: view.directory, replaced }, report);
   } else {
     // Unchanged nodes claim their values first, so that a conflict is reported at the entry that causes it.
     const changed = new Set(nodes.map(({ after }) => after.name));
     const ordered = result
       .nodes()
       .toSorted((a, b) => Number(changed.has(a.name)) - Number(changed.has(b.name)));
-    yield* validateUnique(ordered, undefined, report);
+    validateUnique(ordered, undefined, report);
   }
-  return [...errors.list(), ...(yield* validateSettings(change, view, proposed, result !== undefined))];
+  return [...errors.list(), ...validateSettings(change, view, proposed, result !== undefined)];
 }
 
 /** Returns why no node may have this address. An empty address has already been reported as missing. */
@@ -169,11 +165,11 @@ function* claims(node: Claimant): Generator<Claim> {
 }
 
 /** Reports values that one of `nodes` shares with an earlier one, or with a stored node that is not replaced. */
-function* validateUnique(
+function validateUnique(
   nodes: readonly Claimant[],
   stored: { directory: Directory; replaced: ReadonlySet<ClusterNode> } | undefined,
   report: Report,
-): Steps<void> {
+): void {
   const storedOwner = (find: Claim["find"]): ClusterNode | undefined => {
     const node = stored === undefined ? undefined : find?.(stored.directory);
     return node === undefined || stored?.replaced.has(node) === true ? undefined : node;
@@ -195,18 +191,17 @@ function* validateUnique(
           owner: owner.name,
         });
     }
-    yield;
   }
 }
 
 /** Validates the effective settings of nodes that are new, are updated, or inherit from a changed group. */
-function* validateSettings(
+function validateSettings(
   change: Change,
   { directory, site }: InventoryView,
   { groups, nodes, lineage }: ProposedInventory,
   isWhole: boolean,
-): Steps<ValidationError[]> {
-  const updated = isWhole ? change.updated : yield* filterInSteps(change.updated, affectsSettings);
+): ValidationError[] {
+  const updated = isWhole ? change.updated : change.updated.filter(affectsSettings);
   const changed = new Set([...change.added, ...updated.map(({ after }) => after)].map(({ name }) => name));
   const groupsChanged =
     change.removedGroups.length > 0 ||
@@ -226,7 +221,7 @@ function* validateSettings(
   };
   const touched = (node: CheckedNode): boolean =>
     changed.has(node.name) || (groupsChanged && inheritsChange(node));
-  return yield* inventoryErrors({
+  return inventoryErrors({
     groups,
     nodes,
     site,

@@ -1,5 +1,4 @@
 import type { FieldPath, ValidationError } from "../../../base/lib/errors.ts";
-import { filterInSteps, mapInSteps, type Steps } from "../../../base/lib/steps.ts";
 import type { Owner } from "../../model/description.ts";
 import { namesText } from "../../model/names-text.ts";
 import { effectiveSettings, settingOrigins } from "../../model/settings/effective.ts";
@@ -31,13 +30,13 @@ export type Proposed = {
   lineage?: (groups: readonly string[]) => Lineage;
 };
 
-/** Validates the groups and the effective settings of an inventory, one node per step. Each error belongs to the node or group that sets the value. */
-export function* inventoryErrors(proposed: Proposed): Steps<ValidationError[]> {
+/** Validates the groups and the effective settings of an inventory. Each error belongs to the node or group that sets the value. */
+export function inventoryErrors(proposed: Proposed): ValidationError[] {
   const groups = new Map(proposed.groups.map((group) => [group.name, group]));
   const directory = { lineage: proposed.lineage ?? lineagesOf((name) => groups.get(name)) };
   const errors = new Collector();
-  yield* checkGroups(groups, errors);
-  const touched = yield* filterInSteps(proposed.nodes, (node) => proposed.touched?.(node) ?? true);
+  checkGroups(groups, errors);
+  const touched = proposed.nodes.filter((node) => proposed.touched?.(node) ?? true);
   const shared = ownersKept(directory);
   for (const node of touched) {
     for (const name of node.groups) {
@@ -50,12 +49,10 @@ export function* inventoryErrors(proposed: Proposed): Steps<ValidationError[]> {
       if (proposed.isExisting?.(node, error) === true) continue;
       errors.add(shared(node, settings, error), ["settings", ...error.path], error, node.name);
     }
-    yield;
   }
-  for (const { node, error } of yield* sharedAddresses(proposed, new Set(touched), directory)) {
+  for (const { node, error } of sharedAddresses(proposed, new Set(touched), directory)) {
     const owner = shared(node, effectiveSettings(node, directory), error);
     errors.add(owner, ["settings", ...error.path], error, node.name);
-    yield;
   }
   return errors.list();
 }
@@ -68,7 +65,7 @@ function listedGroupError(name: string, groups: ReadonlyMap<string, Group>): str
   return groups.has(name) ? undefined : `there is no group ${name}`;
 }
 
-function* checkGroups(groups: ReadonlyMap<string, Group>, errors: Collector): Steps<void> {
+function checkGroups(groups: ReadonlyMap<string, Group>, errors: Collector): void {
   const { hasLoop } = groupLevels([...groups.values()]);
   const inLoops = new Set<string>();
   for (const { name, groups: parents = [] } of groups.values()) {
@@ -76,7 +73,6 @@ function* checkGroups(groups: ReadonlyMap<string, Group>, errors: Collector): St
       const message = name === allGroup ? allHasNoParents : listedGroupError(parent, groups);
       if (message !== undefined) errors.add({ kind: "group", name }, ["groups"], { message });
     }
-    yield;
     const loop = !hasLoop || inLoops.has(name) ? undefined : loopFrom(name, (each) => groups.get(each));
     if (loop === undefined) continue;
     for (const each of loop) inLoops.add(each);
@@ -108,11 +104,11 @@ function isPrefix(prefix: readonly string[], path: readonly string[]): boolean {
 }
 
 /** Addresses that more than one node would have, where a touched one is among them. */
-function* sharedAddresses(
+function sharedAddresses(
   { nodes }: Proposed,
   touched: ReadonlySet<CheckedNode>,
   directory: Lineages,
-): Steps<{ node: CheckedNode; error: ValidationError }[]> {
+): { node: CheckedNode; error: ValidationError }[] {
   const holders = new Map<string, { node: CheckedNode; path: readonly string[] }[]>();
   for (const node of nodes) {
     for (const { ip, path } of saidAddresses(effectiveSettings(node, directory))) {
@@ -120,12 +116,11 @@ function* sharedAddresses(
       if (known === undefined) holders.set(ip, [{ node, path }]);
       else if (known.at(-1)?.node !== node) known.push({ node, path });
     }
-    yield;
   }
   if (holders.size === 0) return [];
   const own = new Map<string, CheckedNode>();
   for (const node of nodes) if (holders.has(node.ip)) own.set(node.ip, node);
-  const shared = yield* mapInSteps(holders, ([ip, some]) => {
+  const shared = [...holders].map(([ip, some]) => {
     const owner = own.get(ip);
     const all = new Set([...(owner === undefined ? [] : [owner]), ...some.map(({ node }) => node)]);
     if (all.size < 2 || ![...all].some((node) => touched.has(node))) return [];

@@ -1,4 +1,3 @@
-import { mapInSteps, type Steps } from "../../../base/lib/steps.ts";
 import type { Directory } from "../../model/directory.ts";
 import { namesText } from "../../model/names-text.ts";
 import type { ClusterNode } from "../../model/node.ts";
@@ -8,8 +7,8 @@ import { effectiveSettings } from "../../model/settings/effective.ts";
 const usedByHead: ReadonlySet<string> = new Set(["boot", "bmc", "variables", "machineKind"]);
 
 /** Returns warnings for the nodes that start their own disk, and so never get some of their settings. */
-export function* localBootWarnings(nodes: readonly ClusterNode[], directory: Directory): Steps<string[]> {
-  const found = yield* mapInSteps(nodes, (node) => {
+export function localBootWarnings(nodes: readonly ClusterNode[], directory: Directory): string[] {
+  const found = nodes.map((node) => {
     const settings = effectiveSettings(node, directory);
     const unused =
       settings.boot === "local" ? Object.keys(settings).filter((key) => !usedByHead.has(key)) : [];

@@ -1,6 +1,5 @@
 import type { ValidationError } from "../../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../../base/lib/limits.ts";
-import type { Steps } from "../../../base/lib/steps.ts";
 import type { Directory } from "../../model/directory.ts";
 import { groupLevels } from "../../model/lineage.ts";
 import type { Group } from "../../model/node.ts";
@@ -12,7 +11,7 @@ type Contents = { groups: readonly Group[]; nodes: readonly Group[] };
  * Checks an inventory against the limits on its size. Call it before anything that walks the inventory. If `stored` is already
  * past a limit, only further growth is an error.
  */
-export function* sizeErrors(proposed: Contents, stored?: Directory): Steps<ValidationError[]> {
+export function sizeErrors(proposed: Contents, stored?: Directory): ValidationError[] {
   const { groups } = proposed;
   if (groups.length > limits.groups && groups.length > (stored?.groups().length ?? 0)) {
     const added = groups.findLast(({ name }) => stored?.group(name) === undefined);
@@ -24,10 +23,9 @@ export function* sizeErrors(proposed: Contents, stored?: Directory): Steps<Valid
     const message = `inheritance ${exceedsLimit(limits.nesting, "levels")}`;
     return [{ path: ["group", name, "groups"], message }];
   }
-  yield;
-  if ((yield* measure(proposed, limits.inventoryBytes)).crossedAt === undefined) return [];
-  const before = yield* measure({ groups: stored?.groups() ?? [], nodes: stored?.nodes() ?? [] }, Infinity);
-  const { crossedAt } = yield* measure(proposed, Math.max(limits.inventoryBytes, before.bytes));
+  if (measure(proposed, limits.inventoryBytes).crossedAt === undefined) return [];
+  const before = measure({ groups: stored?.groups() ?? [], nodes: stored?.nodes() ?? [] }, Infinity);
+  const { crossedAt } = measure(proposed, Math.max(limits.inventoryBytes, before.bytes));
   if (crossedAt === undefined) return [];
   const message = `the size of the inventory ${exceedsLimit(limits.inventoryBytes, "bytes")}; set large values on a group, not on each node`;
   return [{ path: [...crossedAt, "size"], message }];
@@ -41,25 +39,21 @@ function deepestGroup(groups: readonly Group[]): { name: string; level: number }
 }
 
 /** Adds up the stored size of the values. It stops at the group or node that takes the sum past `most`. */
-function* measure(
+function measure(
   { groups, nodes }: Contents,
   most: number,
-): Steps<{ bytes: number; crossedAt?: readonly string[] }> {
+): { bytes: number; crossedAt?: readonly string[] } {
   let bytes = 0;
   for (const [kind, owners] of [
     ["group", groups],
     ["node", nodes],
   ] as const) {
-    for (const [
-      index,
-      { name, settings, groups: parents = [], kernelArguments, options = [] },
-    ] of owners.entries()) {
+    for (const { name, settings, groups: parents = [], kernelArguments, options = [] } of owners) {
       bytes += settingsBytes(settings);
       for (const parent of parents) bytes += parent.length + name.length + rowBytes;
       for (const argument of kernelArguments) bytes += argument.length;
       for (const { value } of options) bytes += 2 * value.length;
       if (bytes > most) return { bytes, crossedAt: [kind, name] };
-      if (index % 16 === 0) yield;
     }
   }
   return { bytes };

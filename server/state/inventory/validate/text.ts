@@ -1,6 +1,5 @@
 import { formatError, type ValidationError } from "../../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../../base/lib/limits.ts";
-import { eachInSteps, type Steps } from "../../../base/lib/steps.ts";
 import type { Directory } from "../../model/directory.ts";
 import { argumentsLength, ignoredArgumentErrors, kernelArgumentError } from "../../model/kernel-arguments.ts";
 import { type ClusterNode, type Group, nameClash } from "../../model/node.ts";
@@ -13,12 +12,12 @@ import { settingTextErrors } from "./setting-text.ts";
 // release accepted more, so a change is refused only for what it introduces, and `storedTextErrors` lists the rest.
 
 /** Validates the text that a change introduces. `lineage` is that of the inventory after the change. */
-export function* validateText(
+export function validateText(
   change: Change,
   view: InventoryView,
   lineage: Directory["lineage"],
   report: Report,
-): Steps<void> {
+): void {
   for (const { before, after } of change.savedGroups)
     validateOwner(before, after, below(report, ["group", after.name]));
   const proposed = { ...view.directory, lineage };
@@ -36,13 +35,13 @@ export function* validateText(
     const wasTooLong = before !== undefined && commandLineError(before, view.directory, view) !== undefined;
     if (!wasTooLong || length > inheritedLength(before, view.directory)) own(["kernelArguments"], message);
   };
-  yield* eachInSteps(change.added, (node) => validateNode(undefined, asNode(node, 0)));
-  yield* eachInSteps(change.updated, ({ before, after }) => validateNode(before, after));
+  for (const node of change.added) validateNode(undefined, asNode(node, 0));
+  for (const { before, after } of change.updated) validateNode(before, after);
   if (change.savedGroups.every(({ before }) => before === undefined)) return;
   const listed = new Set([...change.updated.map(({ before }) => before), ...change.removed]);
-  yield* eachInSteps(view.directory.nodes(), (node) => {
+  for (const node of view.directory.nodes()) {
     if (!listed.has(node)) validateNode(node, node);
-  });
+  }
 }
 
 /** Validates kernel arguments, except those that are already `stored`. */
@@ -65,17 +64,15 @@ export function validateKernelArguments(
 }
 
 /** Returns the errors in the text of the stored inventory. */
-export function* storedTextErrors(view: InventoryView): Steps<ValidationError[]> {
+export function storedTextErrors(view: InventoryView): ValidationError[] {
   const { directory } = view;
   const errors = new ErrorList();
   const checkOwner = ({ kernelArguments, settings }: Group, report: Report): void => {
     for (const message of ignoredArgumentErrors(kernelArguments)) report(["kernelArguments"], message);
     validateSettingText(undefined, settings, report);
   };
-  yield* eachInSteps(directory.groups(), (group) =>
-    checkOwner(group, below(errors.report, ["group", group.name])),
-  );
-  yield* eachInSteps(directory.nodes(), (node) => {
+  for (const group of directory.groups()) checkOwner(group, below(errors.report, ["group", group.name]));
+  for (const node of directory.nodes()) {
     const own = below(errors.report, ["node", node.name]);
     checkOwner(node, own);
     const clash = nameClash(node.name, view.headName);
@@ -84,7 +81,7 @@ export function* storedTextErrors(view: InventoryView): Steps<ValidationError[]>
     const tooLong = commandLineError(node, directory, view);
     if (tooLong !== undefined)
       own(["kernelArguments"], `${tooLong}; the arguments that do not fit are ignored`);
-  });
+  }
   return errors.list();
 }
 

@@ -1,4 +1,3 @@
-import { eachInSteps, type Steps } from "../../../base/lib/steps.ts";
 import type { FileContent } from "./file-content.ts";
 import { bmcSecrets } from "./hidden.ts";
 import { copyKeyOf, secretKindOf } from "./secret-kinds.ts";
@@ -33,22 +32,22 @@ export function secretsOf(
 }
 
 /** Returns the paths whose content no diff shows: the marked secrets, their copies, and well-known secrets without a mark. */
-export function* hiddenPathsOf(owners: readonly Owner[]): Steps<ReadonlySet<string>> {
+export function hiddenPathsOf(owners: readonly Owner[]): ReadonlySet<string> {
   const marked = secretPathsOf(owners);
   const all = new Set(owners.map(({ settings }) => settings));
   const contents = new Set<string | undefined>();
-  yield* eachInSteps(all, (settings) => {
+  for (const settings of all) {
     for (const content of secretsOf(settings, marked).values()) contents.add(copyKeyOf(content));
-  });
+  }
   contents.delete(undefined);
   const hidden = new Set(marked);
-  yield* eachInSteps(all, (settings) => {
+  for (const settings of all) {
     for (const [path, file] of Object.entries(settings?.files ?? {})) {
       if (file?.content === undefined || file.secret === false || hidden.has(path)) continue;
       if (contents.has(copyKeyOf(file.content)) || secretKindOf(path, file.content) !== undefined)
         hidden.add(path);
     }
-  });
+  }
   return hidden;
 }
 
@@ -58,12 +57,12 @@ export function isPublicMode(mode: string): boolean {
 }
 
 /** Returns the paths of the files that only their mode protects, because they do not set `secret`. */
-export function* privatePathsOf(owners: readonly Owner[]): Steps<ReadonlySet<string>> {
+export function privatePathsOf(owners: readonly Owner[]): ReadonlySet<string> {
   const paths = new Set<string>();
-  yield* eachInSteps(new Set(owners.map(({ settings }) => settings?.files)), (files) => {
+  for (const files of new Set(owners.map(({ settings }) => settings?.files))) {
     for (const [path, file] of Object.entries(files ?? {}))
       if (file?.mode !== undefined && file.secret === undefined && !isPublicMode(file.mode)) paths.add(path);
-  });
+  }
   return paths;
 }
 

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { stateArea } from "../head-areas.ts";
 import { claim } from "../../../base/os/ownership.ts";
-import type { Steps } from "../../../base/lib/steps.ts";
+import { pacer } from "../../../base/lib/steps.ts";
 import { accountingDirectory, accountingDump } from "../../model/slurm-files.ts";
 import { replaceWith } from "../../../base/os/files.ts";
 import { immutableUri } from "./integrity.ts";
@@ -14,18 +14,19 @@ export const dumpKind = "accounting";
 
 const partBytes = 2 ** 20;
 
-/** Stores the dump of a state directory, if it has one, in the table `backup`. It yields after each part. */
-export function* addDump(copy: DatabaseSync, stateDirectory: string): Steps<void> {
+/** Stores the dump of a state directory, if it has one, in the table `backup`. */
+export async function addDump(copy: DatabaseSync, stateDirectory: string): Promise<void> {
   const file = join(stateDirectory, accountingDump);
   if (!existsSync(file)) return;
   const insert = copy.prepare("INSERT INTO backup VALUES (?, ?, ?, NULL)");
+  const pause = pacer();
   const part = Buffer.alloc(partBytes);
   // A newer dump replaces the file under its name, so this descriptor keeps reading one whole dump.
   const descriptor = openSync(file, "r");
   try {
     for (let bytes; (bytes = readSync(descriptor, part)) > 0;) {
       insert.run(dumpKind, accountingDump, part.subarray(0, bytes));
-      yield;
+      await pause();
     }
   } finally {
     closeSync(descriptor);

@@ -1,5 +1,4 @@
 import { DatabaseSync } from "node:sqlite";
-import type { Steps } from "../../../base/lib/steps.ts";
 import { provisionVersion } from "../../../paths.ts";
 import type { Omission } from "../head-files.ts";
 import { dumpKind } from "./accounting-dump.ts";
@@ -29,12 +28,12 @@ export type BackupOrigin = { release: string | undefined; isBeforeUpgrade: boole
 const upgradePrefix = "before ";
 
 /** Stores the files, the origin and the time in a copy of the database. It yields after each file. */
-export function* addHeadFiles(
+export function addHeadFiles(
   copy: DatabaseSync,
   { files, omitted }: HeadFiles,
   atMs: number,
   isBeforeUpgrade = false,
-): Steps<void> {
+): void {
   copy.exec(
     "DROP TABLE IF EXISTS backup; CREATE TABLE backup (kind TEXT NOT NULL, name TEXT, value NOT NULL, mode INTEGER)",
   );
@@ -45,7 +44,6 @@ export function* addHeadFiles(
   for (const { place, name, mode, content } of files) {
     // Node binds an empty array as NULL.
     insert.run(place, name, content === undefined ? "directory" : content.length > 0 ? content : "", mode);
-    yield;
   }
 }
 

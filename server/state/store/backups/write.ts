@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { removeTree } from "../../../../common/remove-tree.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
-import { inSlices } from "../../../base/lib/steps.ts";
 import { flush, memoryDirectory } from "../../../base/os/files.ts";
 import { failureOf, writeFailure } from "../database-errors.ts";
 import type { DatabaseHealth } from "../database-health.ts";
@@ -111,8 +110,8 @@ async function finish(
     using copy = new DatabaseSync(draft);
     // SQLite need not flush here, because `addChecksum` flushes the file afterwards without blocking the event loop.
     copy.exec("PRAGMA synchronous=OFF; PRAGMA journal_mode=MEMORY; BEGIN");
-    await inSlices(addHeadFiles(copy, files, nowMs, isBeforeUpgrade));
-    if (!isBeforeUpgrade) await inSlices(addDump(copy, stateDirectory));
+    addHeadFiles(copy, files, nowMs, isBeforeUpgrade);
+    if (!isBeforeUpgrade) await addDump(copy, stateDirectory);
     copy.exec("COMMIT");
   }
   await addChecksum(draft);

@@ -1,7 +1,6 @@
 // A long file is a row of `contents`, and its owner has only the digest. The list of an owner's files is such a row too, so that a change of
 // another setting costs the same for any number of files.
 import { hash } from "node:crypto";
-import type { Steps } from "../../../base/lib/steps.ts";
 import type { FileContent } from "../../model/settings/file-content.ts";
 import type { Settings } from "../../model/settings/settings.ts";
 import type { StoredEntry } from "../../model/site-files.ts";
@@ -52,22 +51,13 @@ export class Packer {
   /** The digests that the packed values contain themselves. */
   readonly references = new Set<string>();
 
-  *owner<Owner extends { settings?: Settings }>(owner: Owner): Steps<Packed<Owner>> {
+  owner<Owner extends { settings?: Settings }>(owner: Owner): Packed<Owner> {
     const files = owner.settings?.files;
     if (files === undefined) return owner;
-    const list = hashed.get(files) ?? (yield* listOf(files));
+    const list = hashed.get(files) ?? listOf(files);
     if (list.parts.length === 0 && list.bytes <= inlineLength) return owner;
     hashed.set(files, list);
     return { ...owner, settings: { ...owner.settings, files: this.#refer(list) } };
-  }
-
-  *owners<Owner extends { settings?: Settings }>(owners: readonly Owner[]): Steps<Packed<Owner>[]> {
-    const packed: Packed<Owner>[] = [];
-    for (const owner of owners) {
-      packed.push(yield* this.owner(owner));
-      yield;
-    }
-    return packed;
   }
 
   entry(entry: StoredEntry): PackedEntry {
@@ -91,7 +81,7 @@ export class Packer {
   }
 }
 
-function* listOf(files: Files): Steps<Content> {
+function listOf(files: Files): Content {
   const entries: [string, PackedFiles[string]][] = [];
   const parts: Content[] = [];
   for (const [path, file] of Object.entries(files)) {
@@ -102,7 +92,6 @@ function* listOf(files: Files): Steps<Content> {
       const part = hashed.getOrInsertComputed(file, () => contentOf(content));
       parts.push(part);
       entries.push([path, { ...file, content: { digest: part.digest } }]);
-      yield;
     }
   }
   return contentOf(Object.fromEntries(entries), parts);

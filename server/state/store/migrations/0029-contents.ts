@@ -1,7 +1,6 @@
 import { CompiledQuery, type Kysely, sql } from "kysely";
 import type { Migration } from "kysely/migration";
 import { orUndefined } from "../../../base/lib/errors.ts";
-import { atOnce } from "../../../base/lib/steps.ts";
 import type { Settings } from "../../model/settings/settings.ts";
 import type { StoredEntry } from "../../model/site-files.ts";
 import { Packer } from "../contents/pack.ts";
@@ -72,7 +71,7 @@ async function packRows(
     const packed = orUndefined(() =>
       table === "site_files"
         ? packer.entry(JSON.parse(json) as StoredEntry)
-        : atOnce(packer.owner({ settings: JSON.parse(json) as Settings })).settings,
+        : packer.owner({ settings: JSON.parse(json) as Settings }).settings,
     );
     const [digest] = packer.references;
     if (packed === undefined || digest === undefined) continue;
@@ -93,9 +92,9 @@ async function packHistory(db: Kysely<Tables>, stored: Set<string>): Promise<voi
     const { before, lines } = await query.executeTakeFirstOrThrow();
     if (!/"(?:files|siteFiles)":/.test(before)) continue;
     const packer = new Packer();
-    const packed = orUndefined(() => atOnce(packBefore(atOnce(parseBefore(before)) as Before, packer)));
+    const packed = orUndefined(() => packBefore(parseBefore(before) as Before, packer));
     if (packed === undefined || packer.references.size === 0) continue;
-    const text = await beforeText(packed);
+    const text = beforeText(packed);
     await store(db, packer, stored, [
       {
         sql: "update history set before = ?, bytes = ? where number = ?",

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { atOnce } from "../../../../server/base/lib/steps.ts";
 import { compileProgram } from "../../../../server/base/template/program.ts";
 
 test("a sample reads the same number of nodes in any inventory, and finds errors in the loop", () => {
@@ -20,13 +19,13 @@ test("a sample reads the same number of nodes in any inventory, and finds errors
   );
 });
 
-test("rendering in steps gives the same text", () => {
+test("rendering in slices gives the same text", async () => {
   const view = { a: "A", none: [], nodes: [{ name: "x" }, { name: "y" }, { name: "z" }] };
   const program = compileProgram(
     "{{#if a}}{{#each nodes}}{{@index}}{{../a}}{{#each ../nodes}}{{name}}{{@../first}}{{/each}}{{/each}}{{/if}}|{{#nodes}}{{name}}{{/nodes}}|{{#each none}}?{{else}}{{a}}{{/each}}",
   );
   assert.equal(program.render(view), "0Axtrueytrueztrue1Axfalseyfalsezfalse2Axfalseyfalsezfalse|xyz|A");
-  assert.equal(atOnce(program.renderInSteps(view)), program.render(view));
+  assert.equal(await program.renderInSlices(view), program.render(view));
 });
 
 test("a real rendering stops at the limit on output", () => {

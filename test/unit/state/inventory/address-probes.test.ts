@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Ipv4, ipv4ToNumber } from "../../../../server/base/lib/ipv4.ts";
-import { atOnce } from "../../../../server/base/lib/steps.ts";
 import { AddressProbes } from "../../../../server/state/inventory/address-probes.ts";
 import type { InventoryView } from "../../../../server/state/inventory/change.ts";
 import { freeIps } from "../../../../server/state/inventory/free-addresses.ts";
@@ -22,14 +21,12 @@ test("few rounds of probes find free addresses, and end even if every address re
     let plans = 0;
     const plan = async (): Promise<Ipv4[]> => {
       plans += 1;
-      return atOnce(
-        freeIps(
-          near,
-          new Set(),
-          view,
-          () => false,
-          (_, message) => assert.fail(message),
-        ),
+      return freeIps(
+        near,
+        new Set(),
+        view,
+        () => false,
+        (_, message) => assert.fail(message),
       );
     };
     const chosen = await probes.planAroundDevices(view, plan, (ips) => ips);

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { atOnce } from "../../../../../server/base/lib/steps.ts";
 import { compileProgram } from "../../../../../server/base/template/program.ts";
 import { siteDialect } from "../../../../../server/nodes/overlay/files/site-dialect.ts";
 import { siteNames } from "../../../../../server/nodes/overlay/files/site-names.ts";
@@ -34,17 +33,14 @@ directory.apply(description.nodes.map((node, id) => ({ ...node, id, sshPublicKey
 
 function viewOf(name: string): object {
   const node = directory.byName(name) as ClusterNode;
-  const nodes = atOnce(listedNodes(directory.nodes(), "head", directory));
+  const nodes = listedNodes(directory.nodes(), "head", directory);
   const { allGroups } = nodes.find((each) => each.name === name) ?? assert.fail();
   const view = { node: { name }, domain: null, nodes, allGroups, names: () => siteNames(directory) };
   return siteView(effectiveSettings(node, directory), view as NodeView);
 }
 
 function render(source: string, name = "n1"): string {
-  const program = compileProgram(source, siteDialect);
-  const text = program.render(viewOf(name));
-  assert.equal(atOnce(program.renderInSteps(viewOf(name))), text);
-  return text;
+  return compileProgram(source, siteDialect).render(viewOf(name));
 }
 
 test("variables are inherited, keep their spelling and are not evaluated", () => {
