@@ -19,18 +19,19 @@ export type FileCleanerDeps = {
 /** Lower IDs belong to services, whose files are not a job's leftovers. */
 const firstUser = 1000;
 
-/** A store is full from this share on. The files of absent users then go sooner, and smaller amounts count. */
+/** A store is full from this share on. */
 const fullShare = 0.9;
-const fullKeepSeconds = 30;
-const leastShare = { full: 0.01, otherwise: 0.1 };
 
-/** Looking through many files takes CPU time from jobs, so it may take at most this part of the time. A full store is urgent. */
-const searchShare = { full: 0.25, otherwise: 0.01 };
+/** Removing a smaller share would not help. */
+const leastShare = 0.01;
 
-/** Removes what absent users have left in one store, so that it does not take the space or the memory of the next user. */
+/** Looking through many files takes CPU time from jobs, so it may take at most this part of the time. */
+const searchShare = 0.25;
+
+/** Removes what absent users have left in a full store, largest first, until the store has space again. */
 export class FileCleaner {
   readonly #deps: FileCleanerDeps;
-  /** When each user was last seen with a process, or first seen with files. */
+  /** When each user was last seen with a process, or first seen with files in the full store. */
   readonly #seenAtMs = new Map<number, number>();
   #holdings: readonly Holding[] = [];
   #search = { usedShare: 0, startMs: -Infinity, tookMs: 0 };
@@ -39,27 +40,27 @@ export class FileCleaner {
     this.#deps = deps;
   }
 
-  /** It is called every few seconds, and reads only one counter while the store is nearly empty. */
+  /** It is called every few seconds, and reads only one counter while the store has space. */
   async check(): Promise<void> {
     const { store, nowMs, presentUsers, isInUse } = this.#deps;
     const usedShare = store.usedShare();
-    if (usedShare < leastShare.otherwise) {
+    if (usedShare < fullShare) {
       this.#seenAtMs.clear();
       this.#search.usedShare = 0;
       return;
     }
-    const isFull = usedShare >= fullShare;
     const { startMs, tookMs } = this.#search;
-    const maySearch = nowMs() >= startMs + tookMs / (isFull ? searchShare.full : searchShare.otherwise);
+    const maySearch = nowMs() >= startMs + tookMs / searchShare;
     if (usedShare !== this.#search.usedShare && maySearch) await this.#findHoldings();
     for (const uid of presentUsers()) this.#seenAtMs.set(uid, nowMs());
-    if (!this.#holdings.some((holding) => this.#isDue(holding, isFull))) return;
+    if (!this.#holdings.some((holding) => this.#isDue(holding))) return;
 
     // The list may be old, and a user may have returned during the search.
     await this.#findHoldings();
-    for (const holding of this.#holdings.filter((each) => this.#isDue(each, isFull))) {
+    const due = this.#holdings.filter((each) => this.#isDue(each));
+    for (const holding of due.toSorted((left, right) => right.share - left.share)) {
       try {
-        if (!(await isInUse(holding.uid))) await this.#remove(holding, isFull);
+        if (!(await isInUse(holding.uid)) && store.usedShare() >= fullShare) await this.#remove(holding);
       } finally {
         // Files that have stayed are tried again only after another wait.
         this.#seenAtMs.set(holding.uid, nowMs());
@@ -77,21 +78,19 @@ export class FileCleaner {
     for (const uid of holders) if (!this.#seenAtMs.has(uid)) this.#seenAtMs.set(uid, nowMs());
   }
 
-  #isDue({ uid, share }: Holding, isFull: boolean): boolean {
+  #isDue({ uid, share }: Holding): boolean {
     const { keepSeconds, nowMs, lastJobMs } = this.#deps;
-    const waitMs = 1000 * (isFull ? Math.min(keepSeconds, fullKeepSeconds) : keepSeconds);
     const absentMs = nowMs() - Math.max(this.#seenAtMs.get(uid) ?? Infinity, lastJobMs(uid) ?? -Infinity);
-    return share >= (isFull ? leastShare.full : leastShare.otherwise) && absentMs >= waitMs;
+    return share >= leastShare && absentMs >= keepSeconds * 1000;
   }
 
-  async #remove({ uid, bytes, share, remove }: Holding, wasFull: boolean): Promise<void> {
+  async #remove({ uid, bytes, share, remove }: Holding): Promise<void> {
     const { store, userName, removed } = this.#deps;
     await remove();
     const left = (await store.holdings()).find((each) => each.uid === uid);
     if (left !== undefined && left.share >= share) return;
     const freed = Math.round(bytes - (left?.bytes ?? 0));
     const size = freed > 0 ? formatBytes(freed) : "the empty entries";
-    const what = `${size} that user ${userName(uid)} had left`;
-    removed(wasFull ? `${store.name} was full; removed ${what} there` : `removed ${what} in ${store.name}`);
+    removed(`${store.name} was full; removed ${size} that user ${userName(uid)} had left there`);
   }
 }

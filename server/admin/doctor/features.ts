@@ -1,10 +1,9 @@
 import { foreignFileChecks } from "./foreign-file-checks.ts";
-import { initrdChecks, ipxeAgeChecks, unknownMachineChecks } from "../../netboot/boot/doctor.ts";
+import { ipxeAgeChecks, unknownMachineChecks } from "../../netboot/boot/doctor.ts";
 import { cacheChecks } from "../../netboot/caches/doctor.ts";
 import { switchChecks } from "../../nodes/discovery/doctor.ts";
 import { healthWarnings } from "../../nodes/health/doctor.ts";
 import { rootLoginChecks } from "../../nodes/overlay/doctor.ts";
-import { recoveryChecks } from "../../nodes/recovery/doctor.ts";
 import { nodeClockChecks } from "../../nodes/time/doctor.ts";
 import { identityChecks } from "../../nodes/tpm/doctor.ts";
 import { managementChecks } from "../../network-services/management/doctor.ts";
@@ -22,7 +21,6 @@ import { architectureChecks } from "./architecture-checks.ts";
 import { firewallChecks } from "./firewall-checks.ts";
 import { heartbeatChecks } from "./heartbeat-check.ts";
 import { localeChecks } from "./locale-check.ts";
-import { nfsLeaseWarnings } from "./nfs-checks.ts";
 import { selinuxChecks } from "./selinux-checks.ts";
 import { timeZoneChecks } from "./time-zone-check.ts";
 import { tlsChecks } from "./tls-checks.ts";
@@ -58,11 +56,8 @@ export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promi
   cacheChecks,
   managementChecks,
   switchChecks,
-  initrdChecks,
   ipxeAgeChecks,
   unknownMachineChecks,
-  recoveryChecks,
-  ({ config }) => nfsLeaseWarnings(config),
   healthWarnings,
   nodeClockChecks,
   ({ config, plainNodes }) => (plainNodes ? tlsChecks(config, plainNodes) : []),

@@ -2,7 +2,6 @@ import { installHint } from "../../base/os/system-packages.ts";
 import type { ServersFound } from "../../netboot/nfs/choice.ts";
 import type { Config } from "../../state/config/config.ts";
 import { exportProblem } from "../../state/config/export-directory.ts";
-import { maxNfsLeaseSeconds } from "../../state/config/exports.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import { type Check, fail, ok, warn } from "../../state/model/check.ts";
 
@@ -48,19 +47,6 @@ export function kernelServerAdvice(
       "nfs speed",
       "this machine could run the kernel's NFS server, with which builds are faster than with NFS-Ganesha",
       steps.join("; then "),
-    ),
-  ];
-}
-
-/** Recommends the long lease, which a configuration from an earlier release does not have. */
-export function nfsLeaseWarnings({ nfs, file }: Pick<Config, "nfs" | "file">): Check[] {
-  if (nfs.backend === "none" || nfs.leaseSeconds !== undefined) return [];
-  const fix = `set nfs.leaseSeconds to ${maxNfsLeaseSeconds} in ${file}, then restart the head and reboot the nodes`;
-  return [
-    warn(
-      "nfs lease",
-      "a node can lose its file locks in a short network outage, such as a switch reboot",
-      fix,
     ),
   ];
 }

@@ -1,3 +1,4 @@
+import type { AddressBook } from "../../netboot/boot/address-book.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { WorkMonitor } from "../../base/lib/work-monitor.ts";
 import type { BootUrls } from "../../netboot/boot/boot-urls.ts";
@@ -92,6 +93,7 @@ type OtherDeps = {
   unknownBmcs: UnknownBmcs;
   catalog: ImageCatalog;
   urls: BootUrls;
+  addresses: AddressBook;
   caches: RackCaches;
   initrds: NodeInitrds;
   leaseLog: LeaseLog;

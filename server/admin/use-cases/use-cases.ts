@@ -45,6 +45,7 @@ import { StatusUseCases } from "./status.ts";
 import { storedDataProblems } from "./stored-data.ts";
 import { TokenUseCases } from "./tokens.ts";
 import { bringsRootKey } from "../../nodes/overlay/doctor.ts";
+import { refusedNfsClients } from "../../netboot/nfs/refused-clients.ts";
 import { upgradeSteps } from "../upgrade/steps.ts";
 import { SitePlanner } from "../site-plan/site-planner.ts";
 
@@ -124,7 +125,7 @@ export function createUseCases(deps: UseCaseDeps) {
     snapshots: { create: () => createSnapshot(deps) },
     backups,
     storedData: { problems: () => storedDataProblems(deps) },
-    upgrade: { steps: () => upgradeSteps(deps) },
+    upgrade: { steps: async () => [...(await refusedNfsClients(deps)), ...(await upgradeSteps(deps))] },
     rootKeys: {
       areInSettings: () =>
         [...directory.groups(), ...directory.nodes()].some(({ settings }) => bringsRootKey(settings ?? {})),

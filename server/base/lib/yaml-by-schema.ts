@@ -67,7 +67,12 @@ function optionFor(node: unknown, options: readonly Schema[]): Schema | undefine
   const find = (...types: string[]): Schema | undefined =>
     types.flatMap((type) => options.filter((option) => typeOf(option) === type))[0];
   if (isEmpty(node)) return undefined;
-  if (isScalar(node)) return find(typeof node.value, "string");
+  if (isScalar(node)) {
+    const option = find(typeof node.value, "string");
+    // Beside one fixed word, such as `always`, the words `yes` and `off` still stand for booleans.
+    const isOtherWord = option instanceof z.ZodLiteral && !z.safeParse(option, node.value).success;
+    return (isOtherWord ? find("boolean") : undefined) ?? option;
+  }
   if (!isMap(node)) return find("array");
   return options.find(
     (option) => option instanceof z.ZodObject && Object.keys(option.shape).some((key) => node.has(key)),

@@ -30,13 +30,6 @@ export function ipxeAgeChecks(
   ];
 }
 
-/** Recommends small initrds to a configuration from an earlier release. One that has switched them off gets no warning. */
-export function initrdChecks({ config: { smallInitrds, file } }: { config: Config }): Check[] {
-  if (smallInitrds !== undefined) return [];
-  const fix = `set smallInitrds to true in ${file} and restart the head, or set it to false to keep this behaviour`;
-  return [warn("small initrds", "every boot downloads the drivers and the microcode for all hardware", fix)];
-}
-
 /** Recommends a setting for a proxyDHCP head, whose network is shared. A configuration that names `wait` itself gets no warning. */
 export function unknownMachineChecks({
   config: { dhcp, unknownMachines, file },

@@ -2,6 +2,7 @@ import { isWithin as contains, pathsOverlap } from "../../../common/paths.ts";
 import { AppError, type ValidationError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Config } from "../../state/config/config.ts";
+import { maxNfsLeaseSeconds } from "../../state/config/exports.ts";
 
 /**
  * What the NFS server exports, the same for every backend. A client names a directory by its real path on the head
@@ -18,10 +19,8 @@ export type NfsExports = {
   images: ExportedDirectory;
   /** It is not among `directories` if nodes mount /shared from a file server. */
   shared: ExportedDirectory;
-  /** Set if another head can take over the address. */
-  isMovable?: true;
-  /** Set if the configuration replaces the server's short lease. The grace period stays the same. */
-  leaseSeconds?: number;
+  /** The grace period does not depend on the lease. */
+  leaseSeconds: number;
 };
 
 export type ExportedDirectory = {
@@ -76,8 +75,7 @@ export function exportsOf(config: ExportConfig): NfsExports {
     ],
     images,
     shared,
-    ...(config.isMember && { isMovable: true }),
-    ...(config.nfs?.leaseSeconds !== undefined && { leaseSeconds: config.nfs.leaseSeconds }),
+    leaseSeconds: config.nfs?.leaseSeconds ?? maxNfsLeaseSeconds,
   };
 }
 
@@ -127,9 +125,9 @@ export function rootMount(exports: NfsExports, rootDirectory: string): Mount {
   return mountOf(exports, rootDirectory, "ro");
 }
 
-/** Returns how a node reaches a root file. Its mount outlasts every change of the configuration, so it is always ready for a takeover. */
+/** Returns how a node reaches a root file. */
 export function rootFileMount(exports: NfsExports, file: string): Mount {
-  return mountOf({ ...exports, isMovable: true }, file, "ro");
+  return mountOf(exports, file, "ro");
 }
 
 /**
@@ -144,19 +142,17 @@ export function sharedMount(exports: NfsExports): Mount {
 }
 
 /**
- * Both sets of options shorten the time after which a waiting request checks its connection again, which is 60 s by default. They do
+ * These options shorten the time after which a waiting request checks its connection again, which is 60 s by default. They do
  * not make Linux give up a silent connection, because its TCP timers follow the lease (xs_tcp_set_connect_timeout in net/sunrpc/xprtsock.c).
  */
-const takeoverOptions = ",timeo=20,retrans=5";
-const longLeaseOptions = ",timeo=16,retrans=2";
+const timeoutOptions = "timeo=16,retrans=2";
 
 // Every supported server has NFS 4.1, but older releases of Ganesha cannot serve 4.2 (ganesha-config.ts).
 function mountOf(exports: NfsExports, path: string, options: string): Mount {
   const port = exports.port === standardPort ? "" : `,port=${exports.port}`;
-  const shortLeaseOptions = exports.isMovable ? takeoverOptions : "";
   return {
     source: `${exports.address}:${path}`,
-    options: `${options},vers=4.1${port}${exports.leaseSeconds === undefined ? shortLeaseOptions : longLeaseOptions}`,
+    options: `${options},vers=4.1${port},${timeoutOptions}`,
   };
 }
 

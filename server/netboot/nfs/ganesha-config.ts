@@ -61,7 +61,7 @@ NFS_KRB5 {
 }
 NFSv4 {
   Grace_Period = ${graceSeconds};
-  Lease_Lifetime = ${exports.leaseSeconds ?? graceSeconds};
+  Lease_Lifetime = ${exports.leaseSeconds};
   Minor_Versions = ${release >= firstReleaseForNfs42 ? "0, 1, 2" : "0, 1"};
   Only_Numeric_Owners = true;
   RecoveryBackend = fs;

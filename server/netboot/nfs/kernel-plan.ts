@@ -39,7 +39,7 @@ export function kernelPlan(exports: NfsExports, managesGroups = false): KernelPl
       file: "rpc.nfsd",
       // -N, -V: no NFSv3. -G, -L: seconds of grace and of a lease; the long forms are spelt differently in manual page
       // and program.
-      args: `-N 3 -V 4 -H ${exports.address} -p ${exports.port} -G ${graceSeconds} -L ${exports.leaseSeconds ?? graceSeconds} ${minThreads}`.split(
+      args: `-N 3 -V 4 -H ${exports.address} -p ${exports.port} -G ${graceSeconds} -L ${exports.leaseSeconds} ${minThreads}`.split(
         " ",
       ),
     },

@@ -14,13 +14,14 @@ import { fileVersion } from "../../base/os/file-version.ts";
 import { replaceWithAsync } from "../../base/os/files.ts";
 import { every, type Loop } from "../../base/os/every.ts";
 import { AccessChecks } from "./access-checks.ts";
+import { DeniedUsers } from "./denied-users.ts";
 import { HeadIdRanges } from "./head-id-ranges.ts";
 import { cachedHomeOwners } from "./home-owners.ts";
 import { describeOmission, type Omission, leftOut } from "./left-out.ts";
 import { type Database, localAccountFiles, nssService, nsswitchFile, servicesOf } from "./nss.ts";
 import { directoryOwners } from "./query.ts";
 import { emptyService, readService, type ServiceAccounts } from "./read-service.ts";
-import { type AccountRule, selectAccounts, selectedMembers } from "./select.ts";
+import { type AccountRule, candidates, selectAccounts, selectedMembers } from "./select.ts";
 import { type ComponentReport, reportOf } from "../../state/problems/component-report.ts";
 import type { HeadProblem } from "../../state/problems/open-problem.ts";
 
@@ -52,6 +53,9 @@ type NssState = {
   reading?: Promise<void> | undefined;
 };
 
+/** `removed` names the service's users whom the access check has taken off the nodes. */
+type CacheRow = [service: string, accounts: ServiceAccounts, removed?: readonly string[]];
+
 /** Follows the head's accounts. The last good result of each NSS service is cached on disk, and is used while the service fails. */
 export class HeadAccounts {
   readonly #rule: AccountRule;
@@ -61,6 +65,7 @@ export class HeadAccounts {
   readonly #stopping = new AbortController();
   readonly #homeOwners: () => Promise<readonly number[]>;
   readonly #access: AccessChecks;
+  readonly #denied: DeniedUsers;
   readonly #idRanges = new HeadIdRanges();
   #omissions: readonly Omission[] = [];
   #logged = new Set<string>();
@@ -72,7 +77,7 @@ export class HeadAccounts {
   #loop: Loop | undefined;
   readonly #serially = pLimit(1);
 
-  constructor({ accounts, cluster, exports, stateDirectory }: Config, log: Log) {
+  constructor({ accounts, cluster, exports, stateDirectory, statesAccessCheck }: Config, log: Log) {
     this.#rule = {
       ...cluster.users,
       extraUsers: accounts.extraUsers.map(asLatin1),
@@ -91,7 +96,8 @@ export class HeadAccounts {
     this.#access = new AccessChecks(this.#pollMs * pollsPerAccessCheck, signal);
     this.#cacheFile = join(stateDirectory, "accounts.json");
     this.#log = log;
-    this.#loadCache();
+    this.#denied = new DeniedUsers(accounts.checkAccess);
+    this.#loadCache(statesAccessCheck === true);
   }
 
   /** Returns the accounts for nodes: the same object until they change. Undefined if none have been read yet. */
@@ -139,7 +145,7 @@ export class HeadAccounts {
     const unchecked = this.#services.has("sss") ? this.#access.problem() : undefined;
     if (unchecked !== undefined) notes.push(`cannot check for expired and disabled accounts: ${unchecked}`);
     return {
-      ...reportOf(summary, this.#problems(), notes),
+      ...reportOf(summary, [...this.#problems(), ...this.#denied.problems()], notes),
       counters: { users: users.length, groups: groups.length, changes: this.#revision },
     };
   }
@@ -237,7 +243,8 @@ export class HeadAccounts {
   #select(): void {
     const sources = this.#sources();
     const day = today();
-    const accounts = selectAccounts(sources, this.#rule, day);
+    const spared = this.#denied.decide(candidates(sources, this.#rule, day), performance.now());
+    const accounts = selectAccounts(sources, this.#rule, day, spared);
     const json = sources.length === 0 ? "" : JSON.stringify(accounts);
     this.#selected.day = day;
     this.#setOmissions(leftOut({ sources, rule: this.#rule, copied: accounts, today: day }));
@@ -257,12 +264,15 @@ export class HeadAccounts {
     this.#logged = lines;
   }
 
-  #loadCache(): void {
+  /** `hadAccessCheck` applies to a cache that does not list the removed users. */
+  #loadCache(hadAccessCheck: boolean): void {
     try {
-      const cached = JSON.parse(readFileSync(this.#cacheFile, "utf8")) as [string, ServiceAccounts][];
+      const cached = JSON.parse(readFileSync(this.#cacheFile, "utf8")) as CacheRow[];
       this.#services = new Map(
         cached.map(([name, accounts]) => [name, { accounts: checked(accounts), dueMs: 0 }]),
       );
+      for (const [, { users }, removed] of cached)
+        this.#denied.restore(removed ?? (hadAccessCheck ? users.map(({ name }) => name) : []));
       this.#select();
     } catch (error) {
       this.#services = new Map();
@@ -273,7 +283,9 @@ export class HeadAccounts {
 
   async #saveCache(): Promise<void> {
     await pollSockets();
-    const rows = [...this.#services].flatMap(([name, { accounts }]) => (accounts ? [[name, accounts]] : []));
+    const rows = [...this.#services].flatMap(([name, { accounts }]): CacheRow[] =>
+      accounts ? [[name, accounts, name === "sss" ? this.#denied.removed() : []]] : [],
+    );
     try {
       refuseForeignFiles(surveyEntry(this.#cacheFile, accountsCache).foreign);
       const write = (draft: string): Promise<void> => writeFile(draft, JSON.stringify(rows), { mode: 0o600 });

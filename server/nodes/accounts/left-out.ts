@@ -38,7 +38,7 @@ function notFound({ sources, rule, copied }: Context): Omission[] {
   ];
 }
 
-function omittedUsers({ sources, rule, today }: Context): Omission[] {
+function omittedUsers({ sources, rule, copied, today }: Context): Omission[] {
   const first = firstUsers(sources);
   const members = new Set(selectedMembers(sources, rule));
   const outside = sources
@@ -49,6 +49,8 @@ function omittedUsers({ sources, rule, today }: Context): Omission[] {
   const span = [...new Set([uids[0], uids.at(-1)])].join("-");
   const wanted = sources.flatMap(({ users }) => users);
   const effective = wanted.filter((user) => first.get(user.name) === user);
+  const denied = namesOf(effective.filter((user) => user.refusal === "denied" && !isExpired(user, today)));
+  const onNodes = new Set(namesOf(copied.users));
   return [
     {
       reason: `not copied, because cluster.users does not include the UID (${span})`,
@@ -58,11 +60,10 @@ function omittedUsers({ sources, rule, today }: Context): Omission[] {
       reason: "not copied, because the account has expired",
       names: namesOf(effective.filter((user) => isExpired(user, today))),
     },
+    { reason: "not copied, because SSSD denies access", names: denied.filter((name) => !onNodes.has(name)) },
     {
-      reason: rule.checkAccess
-        ? "not copied, because SSSD denies access"
-        : "copied although SSSD denies access, because accounts.checkAccess is false",
-      names: namesOf(effective.filter((user) => user.refusal === "denied" && !isExpired(user, today))),
+      reason: `copied although SSSD denies access, because ${rule.checkAccess ? "it denies most users" : "accounts.checkAccess is false"}`,
+      names: denied.filter((name) => onNodes.has(name)),
     },
     {
       reason: "not copied, because an earlier source has this user name with another UID",

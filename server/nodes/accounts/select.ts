@@ -6,7 +6,7 @@ import type { Database, HeadUser } from "./nss.ts";
 export type AccountRule = UserRule & {
   extraUsers: readonly string[];
   extraGroups: readonly string[];
-  checkAccess: boolean;
+  checkAccess: boolean | "always";
 };
 
 type UserId = Pick<User, "name" | "uid">;
@@ -63,21 +63,29 @@ function inRange(id: number, { uidMin, uidMax }: UserRule): boolean {
   return id >= uidMin && id <= uidMax && id !== overflowId;
 }
 
+/** Returns the users whom nodes get unless SSSD denies them access. */
+export function candidates(sources: readonly AccountSource[], given: AccountRule, today: number): HeadUser[] {
+  const rule = withAliases(given, sources);
+  const first = firstUsers(sources);
+  return sources
+    .flatMap((source) => source.users)
+    .filter((user) => first.get(user.name) === user && isWanted(user, rule) && !isExpired(user, today));
+}
+
 /**
  * Combines the services, of which the first that has a name wins. `today` counts days from 1970. Membership of a system group
- * such as `sudo` or `disk` grants privileges, so it is copied only if the rule names the group.
+ * such as `sudo` or `disk` grants privileges, so it is copied only if the rule names the group. The access check does not remove the
+ * users in `spared`.
  */
 export function selectAccounts(
   sources: readonly AccountSource[],
   given: AccountRule,
   today: number,
+  spared: ReadonlySet<string> = new Set(),
 ): Accounts {
   const rule = withAliases(given, sources);
-  const first = firstUsers(sources);
-  const users = sources
-    .flatMap((source) => source.users)
-    .filter((user) => first.get(user.name) === user && isWanted(user, rule))
-    .filter((user) => !isExpired(user, today) && !(rule.checkAccess && user.refusal === "denied"))
+  const users = candidates(sources, given, today)
+    .filter(({ name, refusal }) => !rule.checkAccess || refusal !== "denied" || spared.has(name))
     .map(({ name, uid, gid, gecos, home, shell }) => ({ name, uid, gid, gecos, home, shell }));
   const names = new Set(users.map(({ name }) => name));
   const primary = new Set(users.map(({ gid }) => gid));

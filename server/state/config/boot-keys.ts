@@ -97,12 +97,12 @@ export const bootKeys = {
       "The NFS server to run: `kernel`, `ganesha`, `auto` (the default: the kernel server if available, otherwise Ganesha), or `none` (you export the directories yourself).",
     ),
     clients: described(
-      z.enum(["nodes", "subnet"]).default("subnet"),
-      "Who can mount the exports: `nodes` (only the nodes in the inventory) or `subnet` (every host in the configured subnets). `provision init` writes `nodes`.",
+      z.enum(["nodes", "subnet"]).default("nodes"),
+      "Who can mount the exports: `nodes` (only the nodes in the inventory) or `subnet` (every host in the configured subnets).",
     ),
-    leaseSeconds: optional(
-      amount("a number of seconds", 20, maxNfsLeaseSeconds),
-      `How long the server keeps the file locks of a node that it cannot reach. Without it, that is 20 s with Ganesha and 10 s with the kernel server. \`provision init\` writes ${maxNfsLeaseSeconds}. Reboot the nodes after setting it.`,
+    leaseSeconds: described(
+      amount("a number of seconds", 20, maxNfsLeaseSeconds).default(maxNfsLeaseSeconds),
+      "How long the server keeps the file locks of a node that it cannot reach.",
     ),
     portableRoots: optional(
       z.boolean(),

@@ -28,6 +28,8 @@ export type Config = Omit<ConfigKeys, NetworkKey | "version"> & {
   warnings?: readonly ValidationError[];
   /** Keys of the file that have been removed or renamed. Only `doctor` mentions them, because they do no harm. */
   formerKeys?: readonly ValidationError[];
+  /** Set if the file itself turns `accounts.checkAccess` on. An older cache of accounts does not record whom the check has removed. */
+  statesAccessCheck?: true;
   /** Every network that is served. The first is that of `subnet`, and no two overlap. */
   networks: readonly [Network, ...Network[]];
 };

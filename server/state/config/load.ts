@@ -6,7 +6,7 @@ import { authorizedKeyError } from "../../base/lib/ssh-keys.ts";
 import { parseConfigYaml } from "./syntax.ts";
 import { checkConfig } from "./check.ts";
 import type { Config } from "./config.ts";
-import { migrateConfig } from "./migrations.ts";
+import { migrateConfig, statesAccessCheck } from "./migrations.ts";
 import { salvageConfig } from "./salvage.ts";
 import { configVersion } from "./schema.ts";
 import { witnessDirectoryIn, witnessError } from "./witness.ts";
@@ -105,6 +105,7 @@ export function parseConfig(text: string, file: string): Config {
     const remarks = {
       ...(warnings.length > 0 && { warnings }),
       ...(formerKeys.length > 0 && { formerKeys }),
+      ...(statesAccessCheck(value) && { statesAccessCheck: true as const }),
     };
     return Object.freeze(withIsolation({ ...checked.value, file, ...remarks }, text));
   }

@@ -39,6 +39,11 @@ export function migrateConfig(stored: unknown): { value: unknown; notes: Validat
   return { value, notes };
 }
 
+/** Returns true if the file turns the access check on itself, so that the check also applied while it was off by default. */
+export function statesAccessCheck(stored: unknown): boolean {
+  return isMapping(stored) && isMapping(stored["accounts"]) && stored["accounts"]["checkAccess"] === true;
+}
+
 function isMapping(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -24,13 +24,19 @@ const accountNames = z.array(accountName, "expected a list of names");
 
 const recovery = section({
   limits: toggle(
-    false,
+    true,
     "Whether nodes limit their users' memory, processes and files in RAM, so that the system keeps running.",
   ),
-  reboot: toggle(false, "Whether a node reboots after a kernel panic or a hang."),
-  netconsole: toggle(false, "Whether a crashing kernel sends its last messages to the head, in plain text."),
-  powerCycle: toggle(false, "Whether the head power-cycles a node that has a BMC and stays silent."),
-  drain: toggle(false, "Whether a node that keeps crashing takes no new work."),
+  reboot: toggle(true, "Whether a node reboots after a kernel panic or a hang."),
+  netconsole: toggle(
+    false,
+    "Whether a crashing kernel sends its last messages to the head, in plain text. `provision init` writes `true`.",
+  ),
+  powerCycle: toggle(
+    false,
+    "Whether the head power-cycles a node that has a BMC and stays silent. `provision init` writes `true`.",
+  ),
+  drain: toggle(true, "Whether a node that keeps crashing takes no new work."),
 });
 
 /** The keys of the configuration that apply to running nodes. */
@@ -63,9 +69,9 @@ export const nodeKeys = {
       accountNames.default([]),
       "More groups to copy, by name, such as `render`. Their members are also looked up by name.",
     ),
-    checkAccess: toggle(
-      false,
-      "Whether users whom SSSD denies access to the head, such as disabled ones, are left out. `provision init` writes `true`.",
+    checkAccess: described(
+      z.union([flag, z.literal("always")], "expected true, false or always").default(true),
+      "Whether users whom SSSD denies access to the head, such as disabled ones, are left out. If it denies most users, `true` removes nobody and reports a problem, and `always` removes them.",
     ),
     pollSeconds: described(
       amount("a number of seconds", 1, 86_400, "86400 (one day)").default(2),
@@ -95,12 +101,12 @@ export const nodeKeys = {
   ),
   health: section({
     drain: toggle(
-      false,
-      "Whether a node that fails a built-in health check takes no new jobs or HTTP requests. If `false`, the failure is only reported. `provision init` writes `true`.",
+      true,
+      "Whether a node that fails a built-in health check takes no new jobs or HTTP requests. If `false`, the failure is only reported.",
     ),
     allowDegradedBonds: toggle(
-      false,
-      "Whether a node passes the check `links` if it has only lost members of a bond that still works. The bond is reported either way. `provision init` writes `true`.",
+      true,
+      "Whether a node passes the check `links` if it has only lost members of a bond that still works. The bond is reported either way.",
     ),
   }),
   notifications: section({
@@ -118,8 +124,5 @@ export const nodeKeys = {
       "The time after which the command is killed. The message is then sent again later.",
     ),
   }),
-  recovery: described(
-    recovery,
-    "How nodes recover without a command. `provision init` writes `true` for each key. A node's settings take precedence.",
-  ),
+  recovery: described(recovery, "How nodes recover without a command. A node's settings take precedence."),
 };

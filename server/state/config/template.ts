@@ -3,7 +3,6 @@ import { z } from "zod";
 import { defaultOf, documentationOf } from "../../base/lib/described.ts";
 import type { Immutable } from "../../base/lib/immutable.ts";
 import { unwrap } from "../../base/lib/yaml-by-schema.ts";
-import { maxNfsLeaseSeconds } from "./exports.ts";
 import { configSchema, configVersion } from "./schema.ts";
 
 type Schema = z.core.$ZodType;
@@ -58,9 +57,10 @@ export function renderConfigFile(values: ConfigValues): string {
   return [header, ...entries].join("\n");
 }
 
-/** Returns the keys to write. A new cluster gets some values that cannot be the defaults, because they would change existing clusters. */
+/** Returns the keys to write. A new cluster also opts in to what would change a working cluster, or resets machines. */
 function activeKeys(values: ConfigValues): Record<string, unknown> {
-  const { dhcpMode, tftpSinglePort, rootJobs, headAgent, gossipSlowdown, accounts, ports } = values;
+  const { dhcpMode, tftpSinglePort, nfsBackend, rootJobs, headAgent, gossipSlowdown, accounts, ports } =
+    values;
   return {
     ...Object.fromEntries(plainKeys.map((key) => [key, values[key]])),
     version: configVersion,
@@ -69,14 +69,13 @@ function activeKeys(values: ConfigValues): Record<string, unknown> {
     smallInitrds: values.smallInitrds ?? true,
     dhcp: dhcpMode === undefined ? undefined : { mode: dhcpMode },
     tftp: tftpSinglePort === undefined ? undefined : { singlePort: tftpSinglePort },
-    nfs: { backend: values.nfsBackend, clients: "nodes", leaseSeconds: maxNfsLeaseSeconds },
+    nfs: nfsBackend === undefined ? undefined : { backend: nfsBackend },
     cluster:
       (rootJobs ?? headAgent ?? gossipSlowdown) === undefined
         ? undefined
         : sampleOf(configSchema.shape.cluster, { rootJobs, agent: headAgent, gossipSlowdown }),
-    accounts: accounts === undefined ? undefined : { enabled: accounts, checkAccess: true },
-    health: { drain: true, allowDegradedBonds: true },
-    recovery: { limits: true, reboot: true, netconsole: true, powerCycle: true, drain: true },
+    accounts: accounts === undefined ? undefined : { enabled: accounts },
+    recovery: { netconsole: true, powerCycle: true },
     ports: ports && sampleOf(configSchema.shape.ports, ports),
   };
 }

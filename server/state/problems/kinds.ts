@@ -258,6 +258,12 @@ export const headKinds = {
     remedy: "getent passwd    (shows whether the source responds)",
     level: "fail",
   },
+  "access-check": {
+    meaning: "SSSD denies most users access to the head, so the nodes keep these users",
+    remedy:
+      "set accounts.checkAccess to false if only administrators may log in to the head, or to always if the users are disabled",
+    level: "fail",
+  },
   "rack-cache": {
     meaning: "A rack cache is down, or has wrong files",
     remedy: "run nginx with the output of provision cache config; empty a cache whose files differ",

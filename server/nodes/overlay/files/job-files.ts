@@ -5,8 +5,8 @@ const systemd = "/usr/lib/systemd";
 const script = "/usr/lib/provision/keep-job-files";
 
 const scriptText = `#!/bin/sh
-# Runs before systemd-tmpfiles removes old files, and renews those of users who have a process or a Slurm job on this node. Otherwise a
-# long job, or a clock that is set forward, would cost a running job its files. The status 1 makes systemd skip the removal.
+# Runs before systemd-tmpfiles applies a site's rules for old files, and renews those of users who have a process or a Slurm job on this
+# node. Otherwise a long job, or a clock that is set forward, would cost a running job its files. The status 1 makes systemd skip the removal.
 PATH=${slurmCommandPath}
 users=$(stat -c %u /proc/[0-9]* 2>/dev/null)
 if [ -e ${slurmdMarkerFile} ]; then
@@ -32,6 +32,8 @@ export const jobFileProtection: readonly OverlayFile[] = [
     `${systemd}/system/slurmd.service.d/provision-job-files.conf`,
     `[Service]\nExecStartPre=-/bin/touch ${slurmdMarkerFile}\n`,
   ),
+  // The distribution's file has ages, after which systemd deletes files even if there is space. One in /etc/tmpfiles.d takes precedence.
+  textFile("/usr/lib/tmpfiles.d/tmp.conf", "q /tmp 1777 root root -\nq /var/tmp 1777 root root -\n"),
   // By default, logind empties a user's /dev/shm and removes the IPC objects at the last logout, even under a running job.
   textFile(`${systemd}/logind.conf.d/50-provision-job-files.conf`, "[Login]\nRemoveIPC=no\n"),
 ];

@@ -38,7 +38,7 @@ export function limitFiles(
   const cleanup: FileCleanup = {
     // On Debian and Ubuntu, every user can write to /run/lock, and thus fill it.
     directories: [...directories.map(({ path }) => path), "/run/lock"],
-    keepSeconds: limits.keepFilesSeconds ?? 600,
+    keepSeconds: limits.keepFilesSeconds ?? 30,
   };
   return [
     { ...textFile(limitsScript, script), mode: 0o755 },

@@ -29,11 +29,11 @@ export const limitSettings = thing({
   shm: optional(amount, "The size of `/dev/shm`. Default: `55%`."),
   removeFiles: optional(
     flag,
-    "Removes the large files of a user who has no process and no job on the node from these three file systems. Default: `true`.",
+    "Removes the large files of a user who has no process and no job on the node from one of these three file systems, while it is 90% full. Default: `true`.",
   ),
   keepFilesSeconds: optional(
     seconds(10, 31_536_000),
-    "How long the user must have been absent before that. In a full file system, it is at most 30 s. Default: 600.",
+    "How long the user must have been absent before that. Default: 30.",
   ),
 });
 

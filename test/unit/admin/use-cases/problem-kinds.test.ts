@@ -300,6 +300,7 @@ const cases = {
   exports: returned("nfs", "exports"),
   "node-logs": returned("logs", "node-logs"),
   "account-source": returned("accounts", "account-source"),
+  "access-check": returned("accounts", "access-check"),
   "rack-cache": returned("caches", "rack-cache"),
   "health-alarm": returned("health", "health-alarm"),
   switch: async ({ use, log }) => {

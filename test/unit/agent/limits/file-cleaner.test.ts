@@ -4,7 +4,7 @@ import { FileCleaner } from "../../../../agent/limits/file-cleaner.ts";
 import { ipcStores } from "../../../../agent/limits/ram-stores.ts";
 
 /** A store of 100 MiB, in which each user holds the given MiB. */
-function scene(held: Record<number, number>, { isRemovable = true, searchMs = 0 } = {}) {
+function scene(held: Record<number, number>, { isRemovable = true, searchMs = 0, keepSeconds = 30 } = {}) {
   const sizes = new Map(Object.entries(held).map(([uid, size]) => [Number(uid), size]));
   const present = new Set<number>();
   const jobs = { startsMs: new Map<number, number>(), users: new Set<number>(), error: "", queries: 0 };
@@ -29,7 +29,7 @@ function scene(held: Record<number, number>, { isRemovable = true, searchMs = 0 
         }));
       },
     },
-    keepSeconds: 600,
+    keepSeconds,
     presentUsers: () => present,
     lastJobMs: (uid) => jobs.startsMs.get(uid),
     isInUse: async (uid) => {
@@ -49,35 +49,32 @@ function scene(held: Record<number, number>, { isRemovable = true, searchMs = 0 
   return { sizes, present, jobs, messages, counts, pass };
 }
 
-it("removes a user's large files ten minutes after the last process, and keeps small files and those of services", async () => {
-  const { present, messages, pass } = scene({ 100: 20, 1000: 40, 1001: 5 });
-  present.add(1000);
-  assert.deepEqual(await pass(3600), [100, 1000, 1001]);
-  present.clear();
-  assert.deepEqual(await pass(590), [100, 1000, 1001]);
-  assert.deepEqual(await pass(15), [100, 1001]);
-  assert.deepEqual(messages, ["removed 40.0 MiB that user u1000 had left in /tmp"]);
+it("neither searches nor removes while the store has space", async () => {
+  const { counts, pass } = scene({ 1000: 15, 1001: 74 });
+  assert.deepEqual(await pass(86_400), [1000, 1001]);
+  assert.equal(counts.searches, 0);
 });
 
-it("waits only 30 s in a full file system, and then also removes smaller amounts", async () => {
-  const { present, messages, pass } = scene({ 1000: 90, 1001: 5, 1002: 0.5 });
+it("removes the files of absent users from a full store, except small ones and those of services", async () => {
+  const { present, messages, pass } = scene({ 100: 2, 1000: 90, 1001: 5, 1002: 0.5 });
   present.add(1000);
-  assert.deepEqual(await pass(30), [1000, 1001, 1002]);
-  assert.deepEqual(await pass(5), [1000, 1002]);
+  assert.deepEqual(await pass(30), [100, 1000, 1001, 1002]);
+  assert.deepEqual(await pass(5), [100, 1000, 1002]);
   assert.deepEqual(messages, ["/tmp was full; removed 5.0 MiB that user u1001 had left there"]);
 });
 
-it("starts the wait again when the user returns, and for new files of a user who was seen long ago", async () => {
-  const { sizes, present, pass } = scene({ 1000: 40, 1001: 20 });
-  present.add(1001).add(1002);
+it("removes the largest files first, and no more than it must", async () => {
+  assert.deepEqual(await scene({ 1000: 15, 1001: 80, 1002: 5 }).pass(3600), [1000, 1002]);
+});
+
+it("waits for the configured time, and again when the user returns", async () => {
+  const { present, pass } = scene({ 1000: 95 }, { keepSeconds: 600 });
   await pass(500);
-  present.add(1000).delete(1002);
+  present.add(1000);
   await pass(5);
-  present.delete(1000);
-  assert.deepEqual(await pass(590), [1000, 1001]);
-  await pass(600);
-  sizes.set(1002, 30);
-  assert.deepEqual(await pass(590), [1001, 1002]);
+  present.clear();
+  assert.deepEqual(await pass(590), [1000]);
+  assert.deepEqual(await pass(15), []);
 });
 
 it("keeps the files of a user who has a job but no process, even in a full file system", async () => {
@@ -89,39 +86,29 @@ it("keeps the files of a user who has a job but no process, even in a full file 
 });
 
 it("removes nothing while the jobs are unknown, and repeats the query only after another wait", async () => {
-  const { jobs, messages, pass } = scene({ 1000: 40 });
+  const { jobs, messages, pass } = scene({ 1000: 95 }, { keepSeconds: 600 });
   jobs.error = "no controller";
   assert.deepEqual(await pass(1500), [1000]);
   assert.deepEqual([jobs.queries, messages[0]], [2, "Error: no controller"]);
 });
 
 it("counts an mexec job that has ended between two checks", async () => {
-  const { jobs, pass } = scene({ 1000: 40 });
+  const { jobs, pass } = scene({ 1000: 95 }, { keepSeconds: 600 });
   await pass(500);
   jobs.startsMs.set(1000, 499_000);
   assert.deepEqual(await pass(595), [1000]);
   assert.deepEqual(await pass(10), []);
 });
 
-it("does not search a file system that is nearly empty or unchanged", async () => {
-  const { sizes, present, counts, pass } = scene({ 1000: 5 });
-  present.add(1000);
-  await pass(600);
-  assert.equal(counts.searches, 0);
-  sizes.set(1000, 50);
-  await pass(600);
-  assert.equal(counts.searches, 1);
-});
-
-it("searches again soon after a slow search if the file system has become full", async () => {
-  const { sizes, present, counts, pass } = scene({ 1000: 20 }, { searchMs: 60_000 });
+it("does not search an unchanged store again, and pauses after a slow search", async () => {
+  const { sizes, present, counts, pass } = scene({ 1000: 90 }, { searchMs: 60_000 });
   present.add(1000);
   await pass(5);
-  sizes.set(1001, 30);
-  await pass(600);
+  sizes.set(1000, 95);
+  await pass(120);
   assert.equal(counts.searches, 1);
-  sizes.set(1001, 80);
-  assert.deepEqual(await pass(300), [1000]);
+  await pass(3600);
+  assert.equal(counts.searches, 2);
 });
 
 it("reports no removal that failed, and waits before the next attempt", async () => {

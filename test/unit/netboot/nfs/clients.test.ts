@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { test } from "node:test";
 import { nfsAccessChecks } from "../../../../server/admin/doctor/nfs-checks.ts";
-import { formatSubnet, ipv4FromNumber, ipv4ToNumber } from "../../../../server/base/lib/ipv4.ts";
+import { formatSubnet, type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../../../server/base/lib/ipv4.ts";
 import { coveringSubnets, trackClients } from "../../../../server/netboot/nfs/clients.ts";
 import { isOwnFileSystem } from "../../../../server/netboot/nfs/mounts.ts";
+import { refusedNfsClients } from "../../../../server/netboot/nfs/refused-clients.ts";
 import { fc } from "../../../support/general/fast-check.ts";
 import { configIn } from "../../../support/head/head-config.ts";
 import { FakeNodes } from "../../../support/nfs/nfs-nodes.ts";
@@ -36,10 +39,7 @@ test("100,000 consecutive addresses need few entries", () => {
 
 test("the clients are the head, the nodes in served subnets and the NAT gateways", () => {
   const nodes = new FakeNodes();
-  const clients = trackClients(
-    configIn("/x", "nfs: { clients: nodes }\nboot: { natAddresses: [10.9.0.254] }"),
-    nodes,
-  );
+  const clients = trackClients(configIn("/x", "boot: { natAddresses: [10.9.0.254] }"), nodes);
   nodes.set(["10.9.0.10", "10.9.0.11", "192.168.0.1"]);
   const first = clients();
   assert.deepEqual(first.subnets.map(formatSubnet), ["10.9.0.1/32", "10.9.0.10/31", "10.9.0.254/32"]);
@@ -47,15 +47,37 @@ test("the clients are the head, the nodes in served subnets and the NAT gateways
   assert.equal(clients(), first, "an equal list causes no reload");
 });
 
-test("without nfs.clients the whole subnet is served, and doctor warns", () => {
-  const config = configIn("/x");
+test("with nfs.clients: subnet, the whole subnet is served, and doctor warns", () => {
+  const config = configIn("/x", "nfs: { clients: subnet }");
   assert.deepEqual(trackClients(config, new FakeNodes())().subnets.map(formatSubnet), ["10.9.0.0/24"]);
   assert.deepEqual(
     nfsAccessChecks(config, undefined).map(({ name, state }) => [name, state]),
     [["nfs clients", "warn"]],
   );
-  for (const nfs of ["clients: nodes", "backend: none"])
+  for (const nfs of ["", "clients: subnet, backend: none"])
     assert.deepEqual(nfsAccessChecks(configIn("/x", `nfs: { ${nfs} }`), undefined), []);
+});
+
+test("doctor names a connected machine that is not a node", async (t) => {
+  const server = createServer().listen(0, "127.0.0.1");
+  t.after(() => server.close());
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  for (const localAddress of ["127.0.0.2", "127.0.0.3", "127.0.0.4"]) {
+    const client = connect({ host: "127.0.0.1", port, localAddress });
+    t.after(() => client.destroy());
+    await once(server, "connection");
+  }
+  const messagesWith = async (keys: string): Promise<string> => {
+    const config = configIn("/x", `${keys}\nboot: { natAddresses: [127.0.0.4] }`);
+    const steps = await refusedNfsClients({
+      config: { ...config, address: "127.0.0.1" as Ipv4, ports: { ...config.ports, nfs: port } },
+      addresses: { systemAddresses: () => ["127.0.0.2" as Ipv4] },
+    });
+    return steps.map(({ message }) => message).join();
+  };
+  assert.match(await messagesWith(""), /its exports: 127\.0\.0\.3$/);
+  assert.equal(await messagesWith("nfs: { clients: subnet }"), "");
 });
 
 test("doctor warns about a running server that is not confined", () => {

@@ -33,6 +33,7 @@ describe("exports", () => {
     assert.deepEqual(exportsOf(config), {
       address: "10.0.1.1",
       port: 2049,
+      leaseSeconds: 120,
       directories: [images, shared],
       images,
       shared,
@@ -43,18 +44,24 @@ describe("exports", () => {
     const exports = exportsOf(config);
     assert.deepEqual(rootMount(exports, "/var/lib/provision/images/debian-13/20260101-0a1b2c3d/rootfs"), {
       source: "10.0.1.1:/var/lib/provision/images/debian-13/20260101-0a1b2c3d/rootfs",
-      options: "ro,vers=4.1",
+      options: "ro,vers=4.1,timeo=16,retrans=2",
     });
     assert.deepEqual(sharedMount(exports), {
       source: "10.0.1.1:/srv/shared",
-      options: "rw,nosuid,nodev,acdirmin=1,acdirmax=1,vers=4.1",
+      options: "rw,nosuid,nodev,acdirmin=1,acdirmax=1,vers=4.1,timeo=16,retrans=2",
     });
   });
 
   it("tell the client of a port that is not NFS's own", () => {
     const exports = exportsOf({ ...config, ports: { ...config.ports, nfs: 12049 } });
-    assert.equal(sharedMount(exports).options, "rw,nosuid,nodev,acdirmin=1,acdirmax=1,vers=4.1,port=12049");
-    assert.equal(rootMount(exports, "/var/lib/provision/images/a").options, "ro,vers=4.1,port=12049");
+    assert.equal(
+      sharedMount(exports).options,
+      "rw,nosuid,nodev,acdirmin=1,acdirmax=1,vers=4.1,port=12049,timeo=16,retrans=2",
+    );
+    assert.equal(
+      rootMount(exports, "/var/lib/provision/images/a").options,
+      "ro,vers=4.1,port=12049,timeo=16,retrans=2",
+    );
   });
 
   it("hold no root directory from outside the store", () => {

@@ -88,7 +88,7 @@ const publish = [
   /^exportfs -o ro,\S+ 10\.0\.1\.0\/24:\/srv\/images 10\.0\.2\.0\/24:\/srv\/images$/,
   /^exportfs -o rw,\S+ 10\.0\.1\.0\/24:\/srv\/shared 10\.0\.2\.0\/24:\/srv\/shared$/,
 ];
-const startThreads = "rpc.nfsd -N 3 -V 4 -H 10.0.1.1 -p 2049 -G 10 -L 10 16";
+const startThreads = "rpc.nfsd -N 3 -V 4 -H 10.0.1.1 -p 2049 -G 10 -L 120 16";
 
 function assertCommands(actual: readonly string[], expected: readonly (string | RegExp)[]): void {
   assert.equal(actual.length, expected.length, actual.join("\n"));

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfig } from "../../../../server/state/config/load.ts";
-import { nfsLeaseWarnings } from "../../../../server/admin/doctor/nfs-checks.ts";
 import { exportsOf, rootFileMount, sharedMount } from "../../../../server/netboot/nfs/exports.ts";
 import { ganeshaConfig } from "../../../../server/netboot/nfs/ganesha-config.ts";
 import { kernelPlan } from "../../../../server/netboot/nfs/kernel-plan.ts";
@@ -15,21 +14,12 @@ const network = {
 };
 const configWith = (nfs: object) => parseConfig(JSON.stringify({ ...network, nfs }), "head.yaml");
 
-test("a long lease leaves the grace periods short, and shortens the nodes' request timeout", () => {
-  const exports = exportsOf(configWith({ leaseSeconds: 120 }));
+test("the default lease is long, leaves the grace periods short, and shortens the nodes' request timeout", () => {
+  const exports = exportsOf(configWith({}));
   assert.match(ganeshaConfig(exports, [], "/state"), /Grace_Period = 20;\s+Lease_Lifetime = 120;/);
   assert.match(kernelPlan(exports).startThreads.args.join(" "), / -G 10 -L 120 /);
   for (const { options } of [sharedMount(exports), rootFileMount(exports, "/images/root")])
     assert.deepEqual(options.match(/(?:timeo|retrans)=\d+/g), ["timeo=16", "retrans=2"]);
-});
-
-test("an earlier configuration keeps its short lease, and doctor recommends the long one", () => {
-  const config = configWith({});
-  assert.match(ganeshaConfig(exportsOf(config), [], "/state"), /Lease_Lifetime = 20;/);
-  assert.doesNotMatch(sharedMount(exportsOf(config)).options, /timeo/);
-  assert.match(JSON.stringify(nfsLeaseWarnings(config)), /set nfs.leaseSeconds to 120 in head.yaml/);
-  for (const nfs of [{ leaseSeconds: 120 }, { backend: "none" }])
-    assert.deepEqual(nfsLeaseWarnings(configWith(nfs)), []);
 });
 
 test("a lease that Ganesha would refuse, or that is shorter than its grace period, is an error", () => {

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import type { NodeProblem, StorageReport } from "../../../../common/contract.ts";
 import { linkTroubles } from "../../../support/nodes/problem-texts.ts";
-import { healthWarnings } from "../../../../server/nodes/health/doctor.ts";
 import { openCore } from "../../../../server/wiring/core.ts";
 import { alarmLimits } from "../../../../server/nodes/health/alarms.ts";
 import { clockHeartbeats } from "../../../../server/nodes/health/clocks.ts";
@@ -44,7 +43,7 @@ async function openHead(t: TestContext, state: string, config: string) {
 type Head = Awaited<ReturnType<typeof openHead>>;
 
 /** Returns a head whose five nodes are up, with two GPUs each and the site check `fans`. */
-async function rack(t: TestContext, config = "health: { drain: true, allowDegradedBonds: true }") {
+async function rack(t: TestContext, config = "") {
   const setClock = settableClock(t);
   const head = await openHead(t, temporaryDirectory(t), config);
   await inventoryCommands(head.core.useCases).addNodes({ range: "n[1-5]", macs: ["52:54:00:00:00:01+"] });
@@ -318,13 +317,12 @@ test("the majority is that of the nodes that have the check", async (t) => {
   assert.deepEqual([await head.after(), head.core.healthDrains.hasAlarms], [[], true]);
 });
 
-test("a configuration from an earlier release only reports built-in checks, and doctor recommends the drain", async (t) => {
-  const head = await rack(t, "");
+test("without health.drain, built-in checks are only reported", async (t) => {
+  const head = await rack(t, "health: { drain: false }");
   for (const name of names) await head.report(name, { hardware: hardwareWith({ gpus: 1 }) });
   await head.report("n1", { problems: [fans] });
   assert.deepEqual([await head.after(), head.core.healthDrains.hasAlarms], [["n1:fans"], false]);
   assert.match((await head.why("n2")).findings.join("\n"), /^hardware gpus: 1 instead of 2/m);
-  assert.match(healthWarnings(head.core)[0]?.hint ?? "", /^set health.drain to true/);
   await head.set("n2", "healthChecks.gpus.drain=true");
   assert.deepEqual(await head.after(0), ["n1:fans", "n2:gpus"]);
 });
@@ -361,7 +359,6 @@ function withLinks(links: number, up = links > 0) {
 
 test("a node that has lost only a standby link is reported and stays in service, also after a restart of the head", async (t) => {
   let head: Head = await rack(t);
-  assert.deepEqual(healthWarnings(head.core), []);
   await head.set("n1", ...bonded);
   await head.report("n1", withLinks(1));
   assert.deepEqual(await head.after(), []);
@@ -377,10 +374,9 @@ test("a node that has lost only a standby link is reported and stays in service,
   }
 });
 
-test("an existing configuration still drains for a standby link, and doctor recommends the new key", async (t) => {
-  const head = await rack(t, "health: { drain: true }");
+test("without health.allowDegradedBonds, the loss of a standby link drains the node", async (t) => {
+  const head = await rack(t, "health: { allowDegradedBonds: false }");
   await head.set("n1", ...bonded);
   await head.report("n1", withLinks(1));
   assert.deepEqual(await head.after(), ["n1:links"]);
-  assert.match(healthWarnings(head.core)[0].hint, /^set health.allowDegradedBonds to true/);
 });

@@ -88,8 +88,8 @@ test("crashes that are far apart drain no node", async (t) => {
   assert.deepEqual(head.unhealthy(), []);
 });
 
-test("the drain is off in an existing configuration, and follows a node's setting", async (t) => {
-  const head = await recoveryScene(t, 1, "");
+test("the drain can be turned off, and follows a node's setting", async (t) => {
+  const head = await recoveryScene(t, 1, "recovery: { drain: false }");
   await repeat(head, 3, 60, () => head.crash("n1"));
   assert.deepEqual(head.unhealthy(), []);
   for (const isOn of [true, false]) {

@@ -63,10 +63,18 @@ test("every setting that init leaves at its default stands in the file as a comm
   }
 });
 
-test("init limits NFS to the nodes, and a configuration without the key keeps the subnet", () => {
-  const text = renderConfigFile(sound);
-  assert.equal(parseConfig(text, "head.yaml").nfs.clients, "nodes");
-  assert.equal(parseConfig(text.replace("  clients: nodes\n", ""), "head.yaml").nfs.clients, "subnet");
+test("a hand-written configuration has the safe values, and starts or resets nothing", () => {
+  const { nfs, accounts, health, recovery } = parseConfig(JSON.stringify(sound), "head.yaml");
+  assert.deepEqual([nfs.clients, nfs.leaseSeconds], ["nodes", 120]);
+  assert.deepEqual([accounts.enabled, accounts.checkAccess], [false, true]);
+  assert.deepEqual(health, { drain: true, allowDegradedBonds: true });
+  assert.deepEqual(recovery, {
+    limits: true,
+    reboot: true,
+    drain: true,
+    netconsole: false,
+    powerCycle: false,
+  });
 });
 
 test("boot.natAddresses takes addresses and subnets", () => {
@@ -334,13 +342,10 @@ test("a configuration that fits the machine has no errors", () => {
 
 test("a section that a script appends to the file of init is joined with the first", () => {
   const appended = (text: string): string => `${renderConfigFile(sound)}${text}\n`;
-  assert.deepEqual(parseConfig(appended("nfs: { backend: none }"), "head.yaml").nfs, {
-    backend: "none",
-    clients: "nodes",
-    leaseSeconds: 120,
-  });
+  const { recovery } = parseConfig(appended("recovery: { drain: false }"), "head.yaml");
+  assert.deepEqual([recovery.powerCycle, recovery.drain], [true, false]);
   const lastLine = `head.yaml:${renderConfigFile(sound).split("\n").length}`;
-  for (const conflict of ["nfs: { clients: subnet }", "nfs: none", "interface: eth2"])
+  for (const conflict of ["recovery: { powerCycle: false }", "recovery: none", "interface: eth2"])
     assert.deepEqual(errorsOf(appended(conflict)), [{ place: lastLine, message: "Map keys must be unique" }]);
-  assert.equal(errorsOf(appended("nfs: { backend: other }"))[0]?.place, `${lastLine}: nfs.backend`);
+  assert.equal(errorsOf(appended("recovery: { drain: 2 }"))[0]?.place, `${lastLine}: recovery.drain`);
 });

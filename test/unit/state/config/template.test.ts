@@ -15,13 +15,11 @@ test("a new file sets only the given keys, and those in which a new cluster diff
     version: 1,
     ...network,
     domain: "a: b\n\n# c",
-    nfs: { clients: "nodes", leaseSeconds: 120 },
     cluster: { users: "1000-60000", rootJobs: false, agent: false, gossipSlowdown: 1 },
     imageIpxe: true,
     nicNumbering: "firmware-order",
     smallInitrds: true,
-    health: { drain: true, allowDegradedBonds: true },
-    recovery: { limits: true, reboot: true, netconsole: true, powerCycle: true, drain: true },
+    recovery: { netconsole: true, powerCycle: true },
     ports: { dhcp: 67, bootServer: 4011, tftp: 69, http: 80, nfs: 2049, logs: 8514 },
   });
 });

@@ -11,6 +11,7 @@ import {
   usersMemoryBytes,
 } from "../../../../../server/state/model/settings/limits.ts";
 import type { EffectiveSettings } from "../../../../../server/state/model/settings/settings.ts";
+import { jobFileProtection } from "../../../../../server/nodes/overlay/files/job-files.ts";
 import { limitFiles } from "../../../../../server/nodes/overlay/files/limits.ts";
 import { createTemplates } from "../../../../../server/base/template/engine.ts";
 import { temporaryDirectory } from "../../../../support/general/temporary.ts";
@@ -37,8 +38,13 @@ it("neither sizes nor cleans a directory that has a configured file system", () 
   assert.deepEqual(files.get(limitsScript)?.match(/(?<=^ +size_directory )\S+/gm), ["/dev/shm"]);
   assert.deepEqual(JSON.parse(files.get(fileCleanupFile) ?? ""), {
     directories: ["/dev/shm", "/run/lock"],
-    keepSeconds: 600,
+    keepSeconds: 30,
   });
+});
+
+it("replaces the distribution's rules for systemd-tmpfiles by ones without an age", () => {
+  const rules = jobFileProtection.find(({ path }) => path === "/usr/lib/tmpfiles.d/tmp.conf")?.content ?? [];
+  assert.match(Buffer.from(rules).toString(), /^q \/tmp .* -\nq \/var\/tmp .* -\n$/);
 });
 
 it("leaves out the huge pages of the boot, whatever their size is at a later reload", (t) => {

@@ -191,6 +191,7 @@ describe("files of a node", () => {
       "root 755 /usr/lib/provision/keep-job-files",
       "root 644 /usr/lib/systemd/system/systemd-tmpfiles-clean.service.d/provision.conf",
       "root 644 /usr/lib/systemd/system/slurmd.service.d/provision-job-files.conf",
+      "root 644 /usr/lib/tmpfiles.d/tmp.conf",
       "root 644 /usr/lib/systemd/logind.conf.d/50-provision-job-files.conf",
     ]);
   });
