@@ -2,7 +2,6 @@ import type { Command } from "commander";
 import { helpText as monHelp } from "../agent/mon/options.ts";
 import { commandTree, helpOf, mpmakeVariables, nativeHelp } from "../docs/generator/cli-page.ts";
 import { helpTopics } from "../server/cli/help-topics.ts";
-import { renamedCommands } from "../server/cli/command-table.ts";
 import { fullName } from "../server/cli/root-command.ts";
 
 /** `body` is roff. */
@@ -20,10 +19,6 @@ ${Object.entries(mpmakeVariables)
 export function manPages(footer: string, date: string): Map<string, string> {
   const program = commandTree();
   const topics = ["commands", "environment"].map((topic) => helpTopics.get(topic)?.text(program));
-  // The page of `cache config` has the name that its alias `cache-config` would get.
-  const commands = program.commands.filter(
-    (command) => renamedCommands.get(command.name())?.replace(" ", "-") !== command.name(),
-  );
   const pages: Page[] = [
     {
       name: "provision",
@@ -31,7 +26,7 @@ export function manPages(footer: string, date: string): Map<string, string> {
       summary: "boot and manage a cluster of diskless machines",
       body: helpToRoff([helpOf(program), ...topics].join("\n\n")),
     },
-    ...commands.flatMap(commandPages),
+    ...program.commands.flatMap(commandPages),
     ...[...helpTopics].map(([topic, { summary, text }]) => ({
       name: `provision-${topic}`,
       section: 7,

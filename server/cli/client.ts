@@ -72,13 +72,8 @@ export class HeadClient {
     return (await this.#requestJson(encodeRequest(key, request), this.#signal)) as RouteResponse<Key>;
   }
 
-  /**
-   * Returns a whole list. If it is longer than one page, it is requested again in a single response, because a change
-   * between two pages would skip or repeat items. The first page is requested because an older head cannot send all at once.
-   */
+  /** Returns a whole list in a single response, because a change between two pages would skip or repeat items. */
   async list<Key extends PageRouteKey>(key: Key, filter?: RouteRequest<Key>): Promise<Items<Key>> {
-    const page = await this.call<PageRouteKey>(key, { ...filter, limit: limits.pageItems });
-    if (page.nextOffset === undefined) return page.items;
     return (await this.call<PageRouteKey>(key, { ...filter, all: true })).items;
   }
 
@@ -218,16 +213,13 @@ function isConnectionReset(error: unknown): boolean {
   return errnoOf(error) === "ECONNRESET";
 }
 
-/** The body of an error response. A release without /api/v1 sends `message` instead of problem details. */
-type ErrorBody = Partial<ProblemDetails> & { message?: string };
-
 /** Converts an error response to the error that the head threw. */
 function decodeError(response: http.IncomingMessage, body: string): AppError {
   if (response.statusCode === 431)
     return new AppError("invalid", "the request is too long for the head", {
       hint: "select fewer nodes at a time, or run the command on the head",
     });
-  const problem: ErrorBody = parseObject(body) ?? {};
+  const problem: Partial<ProblemDetails> = parseObject(body) ?? {};
   if (isFromOlderHead(problem))
     return new AppError(
       "not-found",
@@ -247,8 +239,8 @@ function decodeError(response: http.IncomingMessage, body: string): AppError {
 }
 
 /** Requests are typed from this release's routes, so only an older head can lack a route or reject a field as unknown. */
-function isFromOlderHead({ detail, message, errors = [] }: ErrorBody): boolean {
-  const lacksRoute = /^there is no [A-Z]+ \/api\/v1\//.test(detail ?? message ?? "");
+function isFromOlderHead({ detail = "", errors = [] }: Partial<ProblemDetails>): boolean {
+  const lacksRoute = /^there is no [A-Z]+ \/api\/v1\//.test(detail);
   return (
     lacksRoute || errors.some((error) => error.path.length === 1 && error.message === "is not a known field")
   );

@@ -1,6 +1,6 @@
 import type { Operation } from "../state/model/operation.ts";
 import type { LocalOperation } from "./operation-command.ts";
-import { type AddCommand, asAlias, type CommandGroup, defineSubsystem } from "./root-command.ts";
+import { type AddCommand, type CommandGroup, defineSubsystem } from "./root-command.ts";
 
 type LoadCommand = (name: string) => Promise<AddCommand>;
 
@@ -56,7 +56,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, LoadCommand>
     "list-nodes": async () => (await import("./commands/nodes/list-nodes.ts")).addListNodes,
     "show-node": async () => (await import("./commands/nodes/show-node.ts")).addShowNode,
     reboot: async () => (await import("./commands/nodes/reboot.ts")).addReboot,
-    "rollout status": async () => (await import("./commands/nodes/show-rollout.ts")).addShowRollout,
+    "rollout status": async () => (await import("./commands/nodes/rollout-status.ts")).addRolloutStatus,
     power: async () => (await import("./commands/power/power.ts")).addPower,
     console: async () => (await import("./commands/power/console.ts")).addConsole,
     locate: power,
@@ -204,24 +204,13 @@ Build the head's box once with \`provision vagrant box\`, write a project with \
   ],
 };
 
-/** The present name of each renamed command, by its released name. The released name remains as an alias. */
-export const renamedCommands: ReadonlyMap<string, string> = new Map([
-  ["cache-config", "cache config"],
-  ["show-rollout", "rollout status"],
-  ["accept-hardware", "health accept"],
-  ["enrol-tpm", "tpm enroll"],
-]);
-
 /** The name of every command in the table. */
 export const fullNames: readonly string[] = Object.values(commandTable).flatMap((group) =>
   Object.keys(group),
 );
 
 /** Every word that can follow `provision`. */
-export const commandNames: readonly string[] = [
-  ...new Set(fullNames.map(firstWord)),
-  ...renamedCommands.keys(),
-];
+export const commandNames: readonly string[] = [...new Set(fullNames.map(firstWord))];
 
 /** The commands whose own module defines their subcommands. */
 const commandsWithVerbs: ReadonlySet<string> = new Set(["power", "rotate", "lab"]);
@@ -244,13 +233,9 @@ function firstWord(name: string): string {
 export function loadCommands(words: readonly string[]): Promise<CommandGroup[]> {
   return Promise.all(
     Object.entries(commandTable).map(async ([heading, group]) => {
-      const commands = Object.entries(group).flatMap(([name, load]) => {
-        const aliases = words.filter((word) => renamedCommands.get(word) === name);
-        return [
-          ...(words.includes(firstWord(name)) ? [load(name).then((add) => inSubsystem(name, add))] : []),
-          ...aliases.map(async (alias) => asAlias(alias, name, await load(name))),
-        ];
-      });
+      const commands = Object.entries(group)
+        .filter(([name]) => words.includes(firstWord(name)))
+        .map(async ([name, load]) => inSubsystem(name, await load(name)));
       return { heading, commands: await Promise.all(commands) };
     }),
   );

@@ -19,7 +19,7 @@ const firstSteps: readonly Row[] = [
 /** The topics of `provision help`. Their texts are in help-topics.ts, which is slow to load. */
 export const topicSummaries = [
   ["start", "the first steps in full, with and without hardware"],
-  ["commands", "every command with a summary, and former names"],
+  ["commands", "every command with a summary"],
   ["ranges", "how to select nodes, as in 'n[001-016]' or @compute"],
   ["settings", "the network, disks, files and services of a node"],
   ["options", "DHCP options"],
@@ -55,9 +55,7 @@ export function overview(
 /** Returns `provision help commands`. */
 export function commandList(program: Command): string {
   const row = (command: Command): Row => [nameOf(command) + argumentsOf(command), command.summary()];
-  const listed = new Help().visibleCommands(program);
-  const aliases = program.commands.filter((command) => !listed.includes(command));
-  return [...bySubject(program), ["Former names:", aliases] as const]
+  return [...bySubject(program)]
     .map(([heading, commands]) => section(heading, commands.flatMap(leavesOf).map(row), 100))
     .join("\n\n");
 }
@@ -80,9 +78,9 @@ export function familyList(program: Command, noun: string): string {
   ].join("\n\n");
 }
 
-/** Returns the top-level commands, without aliases, by their heading. */
+/** Returns the top-level commands by their heading. */
 export function bySubject(program: Command): Map<string, Command[]> {
-  return Map.groupBy(new Help().visibleCommands(program), (command) => command.helpGroup());
+  return Map.groupBy(program.commands, (command) => command.helpGroup());
 }
 
 /** Returns the commands at or below `command` that can be run. */

@@ -52,21 +52,6 @@ export function defineSubsystem(
   return command.usage("COMMAND [ARGUMENTS] [OPTIONS]").helpCommand(false);
 }
 
-/** Defines the command `name` once more, as the hidden top-level command `alias`. Commander's own aliases cannot cross levels. */
-export function asAlias(alias: string, name: string, add: AddCommand): AddCommand {
-  return (program, context) => {
-    // The last word of the name may be taken at the top level, as `status` is.
-    const parent = new Command().copyInheritedSettings(program);
-    add(parent, context);
-    for (const command of parent.commands) {
-      const description = `Alias of \`provision ${name}\`.\n\n${command.description()}`;
-      program.addCommand(command.name(alias).summary(`alias of ${name}`).description(description), {
-        hidden: true,
-      });
-    }
-  };
-}
-
 /** Returns the words of a command, such as `provision lab up`. */
 export function fullName(command: Command): string {
   return command.parent === null ? command.name() : `${fullName(command.parent)} ${command.name()}`;

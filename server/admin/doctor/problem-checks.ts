@@ -20,12 +20,10 @@ export function problemChecks(status: Pick<StatusResponse, "problems" | "parts">
   const checks = ofHead
     .filter(({ kind }) => !checkedElsewhere.has(kind))
     .map(({ kind, text, remedy, component = "task" }) => {
-      // Release 0.6.0 lists only the problems of HTTP services, and gives them no kind.
-      if (kind === undefined) return warn("HTTP service", text, "provision list-services");
       const { level, check = `head: ${component}` } = kinds[kind] ?? {};
       return (level === "fail" ? fail : warn)(check, text, kind === "service" ? "provision status" : remedy);
     });
-  // The list has no service that is starting, and that of an earlier release has none at all.
+  // The list has no service that is starting.
   const unlisted = status.parts.filter(
     ({ name, state }) =>
       state !== "running" &&

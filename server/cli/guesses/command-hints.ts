@@ -1,13 +1,12 @@
 import type { Command } from "commander";
-import { commandNames, renamedCommands } from "../command-table.ts";
+import { commandNames } from "../command-table.ts";
 import { commandWords, fillers, otherNouns, otherVerbs, reversingWords } from "./command-words.ts";
 import { type Action, actionHints, flagHints } from "./flag-hints.ts";
 import { commandNamed, type Hint, nameOf } from "./hint-text.ts";
 import { commandFor, familyNouns, familyOf, nounOf, verbOf } from "./families.ts";
 import { nearestWords } from "./typos.ts";
 
-const names = commandNames.filter((name) => !renamedCommands.has(name));
-const families = new Map(familyNouns(names).map((noun) => [noun, familyOf(names, noun)]));
+const families = new Map(familyNouns(commandNames).map((noun) => [noun, familyOf(commandNames, noun)]));
 const verbs = [...new Set([...families.values()].flatMap((family) => [...family.keys()]))];
 const reports = new Set(["status", "history", "events", "logs"]);
 
@@ -56,12 +55,12 @@ function topLevelHints(program: Command, words: readonly string[]): readonly Hin
     (commandNames.includes(first) ? [first] : undefined) ??
     subjectHints(program, left, isCompound ? first.split(/[-_]/).slice(1).join("") : right) ??
     subjectHints(program, right, left) ??
-    (isCompound ? orNone(nearestWords(first, names)) : undefined) ??
+    (isCompound ? orNone(nearestWords(first, commandNames)) : undefined) ??
     wordHints("", head) ??
     misspeltPairHints(left, right) ??
     (isCompound ? undefined : verbHints(head)) ??
     nounHints(head) ??
-    orNone(nearestWords(first, names)) ??
+    orNone(nearestWords(first, commandNames)) ??
     (commandNames.includes(head) ? [head] : undefined) ??
     nounHints(right)
   );
@@ -136,10 +135,10 @@ function membershipHints(parts: readonly string[]): readonly Hint[] | undefined 
 function pairHints(nounWord: string, verb: string): readonly Hint[] | undefined {
   const noun = anyNoun(nounWord);
   if (noun === undefined) return undefined;
-  const name = commandFor(names, noun, verb);
+  const name = commandFor(commandNames, noun, verb);
   if (name !== undefined) return [name];
   const known = commandWords.get(`${noun}:${verb}`) ?? commandWords.get(`${noun}:${singular(verb)}`);
-  const similar = commandFor(names, noun, anyVerb(verb));
+  const similar = commandFor(commandNames, noun, anyVerb(verb));
   const hints = known ?? (similar === undefined ? wordHints(`${noun}:`, verb) : [similar]);
   if (hints !== undefined || (noun !== "node" && noun !== "group")) return hints;
   // Whatever acts on nodes also acts on a group, through a range.
@@ -181,7 +180,7 @@ function misspeltPairHints(first: string, second: string): readonly Hint[] | und
   const known = [...families.keys(), ...verbs, "create", "delete"];
   const readings = (word: string): string[] => [word, ...nearestWords(word, known)];
   const pairs = readings(first).flatMap((left) =>
-    readings(second).flatMap((right) => commandFor(names, left, right) ?? []),
+    readings(second).flatMap((right) => commandFor(commandNames, left, right) ?? []),
   );
   return orNone(pairs);
 }

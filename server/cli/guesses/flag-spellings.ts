@@ -93,7 +93,7 @@ function asSelector(
 /** Returns the innermost command that the words name, and the words after its name. */
 function commandOf(parent: Command, words: readonly string[]): [Command, readonly string[]] {
   const [name = "", ...rest] = fromCommand(words);
-  const child = parent.commands.find((command) => [command.name(), ...command.aliases()].includes(name));
+  const child = parent.commands.find((command) => command.name() === name);
   return child === undefined ? [parent, words] : commandOf(child, rest);
 }
 

@@ -43,7 +43,7 @@ export async function withHints(
 
 function failedCommand(parent: Command): Command {
   const [word = ""] = parent.args;
-  const child = parent.commands.find((command) => [command.name(), ...command.aliases()].includes(word));
+  const child = parent.commands.find((command) => command.name() === word);
   return child === undefined ? parent : failedCommand(child);
 }
 

@@ -44,7 +44,7 @@ export async function packSquashfs(job: SquashfsJob): Promise<void> {
   const options = [
     "-sort",
     sortFile,
-    ...(job.zstd ? ["-comp", "zstd", "-Xcompression-level", "9"] : ["-comp", "gzip"]),
+    ...(job.zstd ? ["-comp", "zstd", "-Xcompression-level", "6"] : ["-comp", "gzip"]),
     "-b",
     "128K",
     "-noappend",

@@ -5,7 +5,6 @@ import { describe, it } from "node:test";
 import type { Command } from "commander";
 import { parseOptions } from "../../../agent/mon/options.ts";
 import { operationList } from "../../../server/admin/use-cases/operations.ts";
-import { renamedCommands } from "../../../server/cli/command-table.ts";
 import { createProgram } from "../../../server/cli/program.ts";
 import type { CliContext } from "../../../server/cli/run.ts";
 import { provision } from "./in-process.ts";
@@ -45,9 +44,9 @@ describe("help", { concurrency: 2 }, () => {
   it("every command has a file of its name, unless an operation declares it", () => {
     const declared = new Set(operationList.flatMap(([, operation]) => Object.keys(operation.commands ?? {})));
     const files = globSync("*/*.ts", { cwd: join(import.meta.dirname, "../../../server/cli/commands") });
-    const renamed = new Set([...renamedCommands].flat().map((name) => name.split(" ")[0]));
+    const declaredNouns = new Set([...declared].map((name) => name.split(" ")[0]));
     const names = commands
-      .filter(({ path }) => path.length === 1 && !renamed.has(path[0]) && !declared.has(path[0]))
+      .filter(({ path }) => path.length === 1 && !declaredNouns.has(path[0]))
       .map(
         ({ path, command }) =>
           new RegExp(`^${path[0]}${command.commands.length > 0 ? "(?:-\\w+)?" : ""}\\.ts$`),
@@ -72,10 +71,7 @@ describe("help", { concurrency: 2 }, () => {
       }
       for (const argument of command.registeredArguments) assert.ok(argument.description.length > 3);
       if (command.commands.length > 0) return; // its commands have the examples
-      assert.match(
-        help,
-        new RegExp(`\\nExamples:\\n( .*)?provision .*${renamedCommands.get(path[0] ?? "") ?? path[0]}`),
-      );
+      assert.match(help, new RegExp(`\\nExamples:\\n( .*)?provision .*${path[0]}`));
       if (path[0] !== "help") {
         assert.match(help, /\nExit status:\n {2}0(?:-254)? +.*\n(?:.*\n)* {2}130 {4}interrupted/);
       }
@@ -140,7 +136,7 @@ describe("help", { concurrency: 2 }, () => {
   it("provision --help and its topics: groups, node ranges, a quick start", async () => {
     for (const [words, headings] of [
       ["--help", ["First steps, as root:", "Commands:"]],
-      ["help commands", ["Setup:", "Nodes:", "Images:", "Troubleshooting:", "Former names:"]],
+      ["help commands", ["Setup:", "Nodes:", "Images:", "Troubleshooting:"]],
       ["help ranges", ["Node ranges:"]],
       ["help start", ["Quick start:"]],
       ["help environment", ["Exit status:", "Environment:"]],
@@ -166,7 +162,7 @@ describe("help", { concurrency: 2 }, () => {
       for (const {
         path: [name = ""],
       } of commands)
-        assert.equal(words.includes(name), !renamedCommands.has(name), name);
+        assert.ok(words.includes(name), name);
     });
   }
 

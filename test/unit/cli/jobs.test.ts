@@ -48,7 +48,7 @@ describe("drain", () => {
     assert.equal(stdout, "n001: drained\nn002: drained\ndraining: n[001-002]\ndrained: n[001-002]\n");
     assert.equal(status, 0);
     assert.deepEqual(head.requests[0]?.fields, { range: "n[1-2]", change: { kind: "drain", now: false } });
-    assert.deepEqual(head.requests.at(-1)?.fields, { range: "n[1-2]", limit: 1000 });
+    assert.deepEqual(head.requests.at(-1)?.fields, { range: "n[1-2]", all: true });
   });
 
   it("stops waiting when --timeout expires", async (context) => {

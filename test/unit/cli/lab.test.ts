@@ -7,7 +7,7 @@ import { buildHardware } from "../../../server/testbed/lab/wanted-hardware.ts";
 import { cabinetHardware } from "../../support/lab/lab-hardware.ts";
 import type { LabNode, LabStatus } from "../../../server/testbed/lab/status.ts";
 import { createProgram } from "../../../server/cli/program.ts";
-import { provision, provisionOrThrow } from "./in-process.ts";
+import { provision } from "./in-process.ts";
 
 const booting: LabNode = {
   name: "n001",
@@ -129,28 +129,9 @@ function parseLab(...words: string[]): { command: string; unknown: unknown } | u
   return parsed;
 }
 
-describe("lab aliases", () => {
-  it("lab add accepts --unknown and --stranger", () => {
-    assert.deepEqual(parseLab("add", "x1"), { command: "add", unknown: undefined });
-    for (const flag of ["--unknown", "--stranger"]) {
-      assert.deepEqual(parseLab("add", "x1", flag), { command: "add", unknown: true });
-    }
-  });
-  it("lab mend runs lab reconnect", () => {
-    for (const word of ["reconnect", "mend"]) {
-      assert.equal(parseLab(word, "n001", "onboard/1")?.command, "reconnect");
-    }
-  });
-  it("help lists the aliases", async () => {
-    for (const [words, expected] of [
-      [["lab"], /^ +reconnect [^]*\(alias:\s+lab\s+mend\)/m],
-      [["lab", "reconnect"], /^Usage: provision lab reconnect\|mend /],
-      [["lab", "mend"], /^Usage: provision lab reconnect\|mend /],
-      [["lab", "add"], /--stranger +alias of --unknown/],
-    ] as const) {
-      assert.match((await provisionOrThrow(["help", ...words])).stdout, expected);
-    }
-  });
+it("lab add accepts --unknown", () => {
+  assert.deepEqual(parseLab("add", "x1"), { command: "add", unknown: undefined });
+  assert.deepEqual(parseLab("add", "x1", "--unknown"), { command: "add", unknown: true });
 });
 
 describe("lab commands where there is no such lab", { concurrency: 2 }, () => {
@@ -163,7 +144,6 @@ describe("lab commands where there is no such lab", { concurrency: 2 }, () => {
     ["lab", "add", ...name],
     ["lab", "cut", ...name, "n001", "onboard/1"],
     ["lab", "reconnect", ...name, "n001", "onboard/1"],
-    ["lab", "mend", ...name, "n001", "onboard/1"],
     ["lab", "switch", ...name, "cut", "1"],
     ["lab", "head-link", ...name, "cut"],
     ["lab", "replace-nic", ...name, "n001", "onboard/1", "e1000"],

@@ -1,18 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AppError } from "../../../server/base/lib/errors.ts";
-import { fakeHead, Unchecked } from "./fake-head.ts";
+import { fakeHead } from "./fake-head.ts";
 import { provision } from "./in-process.ts";
 
 const restart =
   "provision: the running head is an older release that does not support this command\ntry: restart the head\n";
 
 const cases = {
-  "has no /api/v1": new Unchecked((response) =>
-    response
-      .status(404)
-      .json({ code: "not-found", message: "there is no POST /api/v1/images/promote", faults: [] }),
-  ),
   "lacks the route": new AppError("not-found", "there is no POST /api/v1/images/promote", {
     reason: { code: "unknown-route" },
   }),

@@ -5,7 +5,7 @@ import { longOptions as monOptions } from "../../../agent/mon/options.ts";
 import { commandTree } from "../../../docs/generator/cli-page.ts";
 import { familyNouns, namesOf } from "../../../server/cli/guesses/families.ts";
 import { helpTopics } from "../../../server/cli/help-topics.ts";
-import { type Page, pages, parsePage } from "./markdown.ts";
+import { type Page, presentPages, parsePage } from "./markdown.ts";
 
 const program = commandTree();
 
@@ -14,7 +14,7 @@ const invocation =
   /(?:^\s*(?:\$ )?|[|;&(] *|\b(?:sudo|try:) +)(?:\w+=\S+ )*(?:\S*scripts\/)?provision (?=(.*))/g;
 
 function subcommand(parent: Command, name: string | undefined): Command | undefined {
-  return parent.commands.find((command) => [command.name(), ...command.aliases()].includes(name ?? ""));
+  return parent.commands.find((command) => command.name() === name);
 }
 
 /** Splits a command line into arguments, up to a comment, a shell operator, `--` or following prose. */
@@ -94,8 +94,8 @@ provision set-node n001 --setting 'a=b --c' --absent=1
 });
 
 test("every provision command and flag in the documentation exists", () => {
-  assert.ok(pages.flatMap(commandsOf).length > 100);
-  const violations = pages.flatMap((page) =>
+  assert.ok(presentPages.flatMap(commandsOf).length > 100);
+  const violations = presentPages.flatMap((page) =>
     commandsOf(page).flatMap((args) =>
       unknownArguments(args).map((arg) => `${page.file}: ${arg} in "provision ${args.join(" ")}"`),
     ),

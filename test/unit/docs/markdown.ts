@@ -35,3 +35,6 @@ export function parsePage(file: string, text: string): Page {
 export const pages = globSync(["*.md", "docs/**/*.md"], { cwd: root })
   .toSorted()
   .map((file) => parsePage(file, readFileSync(join(root, file), "utf8")));
+
+/** These describe the present product. The changelog also names what has been removed. */
+export const presentPages = pages.filter(({ file }) => file !== "CHANGELOG.md");

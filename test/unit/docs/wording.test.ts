@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { pages, root } from "./markdown.ts";
+import { presentPages, root } from "./markdown.ts";
 
-/** Terms that readers cannot search for or understand, each with its replacement. The two aliases are allowed. */
+/** Terms that readers cannot search for or understand, each with its replacement. */
 const retiredTerms: readonly (readonly [RegExp, string])[] = [
   [/\banew\b/gi, "again, restart, recreate"],
-  [/(?<!--)\bstrangers?\b/gi, "unknown machine"],
+  [/\bstrangers?\b/gi, "unknown machine"],
   [/\btwin\b/gi, "sandboxed head"],
   [/\bown\s+files\b/gi, "overlay"],
-  [/(?<!lab\s|reconnect\|)\bmend(?:s|ed)?\b/gi, "fix, reconnect"],
+  [/\bmend(?:s|ed)?\b/gi, "fix, reconnect"],
   [/\bby\s+lot\b/gi, "at random"],
   [/\bwhoever\b/gi, "the client, the user"],
   [/\b(?:is|are|be|was|were)\s+told\b/gi, "is reported, is sent, is set"],
@@ -21,27 +21,24 @@ const retiredTerms: readonly (readonly [RegExp, string])[] = [
   [/\bis\s+another\s+than\b/gi, "differs from"],
 ];
 
-/** Returns one message for each retired term in `text`. Lines that define or list an alias may use its old name. */
+/** Returns one message for each retired term in `text`. */
 function retiredTermsIn(file: string, text: string): string[] {
-  const checked = text.replaceAll(/^.*\balias(?:es)?\b.*$/gim, (line) =>
-    line.replaceAll(/\b(?:mend|stranger)\b/g, ""),
-  );
   return retiredTerms.flatMap(([pattern, replacement]) =>
-    [...checked.matchAll(pattern)].map(({ 0: term, index }) => {
-      const line = checked.slice(0, index).split("\n").length;
+    [...text.matchAll(pattern)].map(({ 0: term, index }) => {
+      const line = text.slice(0, index).split("\n").length;
       return `${file}:${line}: replace "${term}" (${replacement})`;
     }),
   );
 }
 
-test("the check finds retired terms and accepts the aliases", () => {
+test("the check finds retired terms", () => {
   assert.equal(retiredTermsIn("a", "A Stranger is\ntold to mend it").length, 3);
-  assert.deepEqual(retiredTermsIn("a", 'lab add --stranger\nlab mend\n.alias("mend")\namended'), []);
+  assert.deepEqual(retiredTermsIn("a", "amended"), []);
 });
 
 test("the documentation uses no retired term", () => {
   assert.deepEqual(
-    pages.flatMap(({ file, text }) => retiredTermsIn(file, text)),
+    presentPages.flatMap(({ file, text }) => retiredTermsIn(file, text)),
     [],
   );
 });

@@ -3,7 +3,6 @@ import { carryOut, type CarryOutFlags } from "./carry-out.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 import { readSite } from "../../site-directory.ts";
-import { sendSite } from "../../stored-site.ts";
 
 const text: CommandText = {
   summary: "apply a cluster file or site directory",
@@ -52,9 +51,8 @@ export function addApply(program: Command, context: CliContext): void {
     };
     await carryOut(
       run,
-      (head) => sendSite(request, (site) => head.call("POST /api/v1/cluster/plan", site)),
-      (head, confirmed) =>
-        sendSite(request, (site) => head.call("POST /api/v1/cluster/apply", { ...site, ...confirmed })),
+      (head) => head.call("POST /api/v1/cluster/plan", request),
+      (head, confirmed) => head.call("POST /api/v1/cluster/apply", { ...request, ...confirmed }),
     );
   });
 }

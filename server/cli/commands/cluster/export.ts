@@ -5,7 +5,6 @@ import type { CliContext, Run } from "../../run.ts";
 import { writeOutput } from "../../output-file.ts";
 import { fileInventory, scriptInventory } from "./ansible-inventory.ts";
 import { isSiteDirectory } from "../../site-directory.ts";
-import { storedSiteFiles } from "../../stored-site.ts";
 import { writeSite } from "./export-site.ts";
 
 const text: CommandText = {
@@ -44,7 +43,7 @@ export function addExport(program: Command, context: CliContext): void {
       const { secrets = false, json = false } = run.options;
       if (run.options.format === "ansible") return exportForAnsible(run, file);
       const [cluster, stored] = await run.head((head) =>
-        Promise.all([head.call("GET /api/v1/cluster", { secrets }), storedSiteFiles(head)]),
+        Promise.all([head.call("GET /api/v1/cluster", { secrets }), head.call("GET /api/v1/cluster/files")]),
       );
       if (run.options.format === "yaml" && file !== undefined && file !== "-") {
         if (file.endsWith("/") || isSiteDirectory(file))

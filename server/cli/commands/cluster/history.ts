@@ -40,7 +40,10 @@ export function addHistory(program: Command, context: CliContext): void {
     const limit = number === undefined ? (run.options.limit ?? 20) : 100_000;
     const found = await run.head(async (head) => {
       const changes = await head.newest("GET /api/v1/history", limit);
-      if (number === undefined) return { changes, actions: await newestActions(head, limit) };
+      if (number === undefined) {
+        const { items } = await head.call("GET /api/v1/history/actions", { limit: Math.min(limit, 1000) });
+        return { changes, actions: items };
+      }
       const wanted = changes.filter((change) => String(change.number) === number);
       return { changes: wanted, files: wanted.length === 0 ? undefined : await filesOf(head, number) };
     });
@@ -70,23 +73,12 @@ export function addHistory(program: Command, context: CliContext): void {
   });
 }
 
-async function newestActions(head: HeadClient, limit: number): Promise<readonly ActionResponse[]> {
-  try {
-    return (await head.call("GET /api/v1/history/actions", { limit: Math.min(limit, 1000) })).items;
-  } catch (error) {
-    // The head of an earlier release records no actions.
-    if (error instanceof AppError && error.reason?.code === "older-head") return [];
-    throw error;
-  }
-}
-
 async function filesOf(head: HeadClient, number: string): Promise<readonly FileDiff[] | undefined> {
   try {
     return (await head.call("GET /api/v1/history/:number/files", { number })).files;
   } catch (error) {
-    // Only administrators may read files, and the head of an earlier release has no diffs.
-    if (error instanceof AppError && (error.code === "forbidden" || error.reason?.code === "older-head"))
-      return undefined;
+    // Only administrators may read files.
+    if (error instanceof AppError && error.code === "forbidden") return undefined;
     throw error;
   }
 }

@@ -4,7 +4,6 @@ import { reportPlan } from "./plan-report.ts";
 import type { CliContext } from "../../run.ts";
 import { readSite } from "../../site-directory.ts";
 import { withFlagWording } from "../../inventory-flags.ts";
-import { sendSite } from "../../stored-site.ts";
 import { reportRemaining } from "./carry-out.ts";
 
 const text: CommandText = {
@@ -46,9 +45,7 @@ export function addPlan(program: Command, context: CliContext): void {
       ...(await readSite(file, (message) => run.log().warn({}, message))),
       ...(run.options.merge === true && { merge: true }),
     };
-    const answer = await run.head((head) =>
-      withFlagWording(sendSite(request, (site) => head.call("POST /api/v1/cluster/plan", site))),
-    );
+    const answer = await run.head((head) => withFlagWording(head.call("POST /api/v1/cluster/plan", request)));
     if (run.options.json === true) run.json(answer);
     else {
       reportPlan(run, answer);

@@ -52,12 +52,10 @@ export function argumentValues(program: Command, command: Command): string | und
 
 type Subcommand = { path: readonly string[]; command: Command };
 
-/** Returns all commands below `command`, once for each name and alias. */
+/** Returns all commands below `command`. */
 export function subcommands(command: Command, path: readonly string[] = []): readonly Subcommand[] {
-  return command.commands.flatMap((child) =>
-    [child.name(), ...child.aliases()].flatMap((name) => [
-      { path: [...path, name], command: child },
-      ...subcommands(child, [...path, name]),
-    ]),
-  );
+  return command.commands.flatMap((child) => {
+    const childPath = [...path, child.name()];
+    return [{ path: childPath, command: child }, ...subcommands(child, childPath)];
+  });
 }

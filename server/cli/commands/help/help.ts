@@ -33,7 +33,7 @@ export function addHelp(program: Command, { streams }: CliContext): void {
 function findCommand(program: Command, words: readonly string[]): Command {
   let found = program;
   for (const word of words) {
-    const next = found.commands.find((command) => [command.name(), ...command.aliases()].includes(word));
+    const next = found.commands.find((command) => command.name() === word);
     if (next === undefined)
       throw new CommanderError(2, "provision.unknownTopic", `unknown command or help topic "${word}"`);
     found = next;

@@ -59,9 +59,7 @@ function functionBody(program: Command, path: readonly string[], command: Comman
     const first = action(argumentValues(program, command));
     return callArguments([...options, `*:${command.registeredArguments[0]?.name() ?? "argument"}:${first}`]);
   }
-  const children = command.commands.flatMap((child) =>
-    [child.name(), ...child.aliases()].map((name) => `${name}:${child.summary()}`),
-  );
+  const children = command.commands.map((child) => `${child.name()}:${child.summary()}`);
   if (command === program)
     children.push(...familyNouns(namesOf(program)).map((noun) => `${noun}:commands for ${noun}s`));
   return dispatch(path, children, options);

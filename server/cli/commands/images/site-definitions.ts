@@ -6,7 +6,6 @@ import { unpackDefinitions } from "../../../state/site-files/tree.ts";
 import { databaseFile } from "../../../state/store/state-files.ts";
 import { headListens } from "../../client.ts";
 import type { Run } from "../../run.ts";
-import { storedSiteFiles } from "../../stored-site.ts";
 import { siteConfigFile } from "./image-store.ts";
 
 /** Provides the applied image definitions as files, and the directory of those beside the configuration file. */
@@ -26,7 +25,7 @@ async function appliedEntries(run: Run): Promise<SiteEntry[]> {
   const { stateDirectory, socket } = run.config();
   try {
     if (!existsSync(databaseFile(stateDirectory)) && !(await headListens(socket))) return [];
-    const { files, outranked } = await run.head(storedSiteFiles);
+    const { files, outranked } = await run.head((head) => head.call("GET /api/v1/cluster/files"));
     // A definition can use a shared file such as ../keys/site.asc, so only the file that makes a directory a definition is left out.
     const hidden = new Set(outranked.filter((path) => path.endsWith("/image.yaml")));
     return files.filter(({ path }) => kindOf(path) === "image" && !hidden.has(path));

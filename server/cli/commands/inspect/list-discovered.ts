@@ -1,6 +1,5 @@
 import type { Command } from "commander";
 import { type Column, renderTable } from "../../../../common/table.ts";
-import { AppError } from "../../../base/lib/errors.ts";
 import type {
   DiscoveredBmcResponse,
   DiscoveredMachineResponse,
@@ -28,10 +27,7 @@ export function addListDiscovered(program: Command, context: CliContext): void {
   const command = define(program, "list-discovered", text);
   act(command, text, "reads", context, async (run) => {
     const [machines, bmcs] = await run.head((head) =>
-      Promise.all([
-        head.list("GET /api/v1/discovered"),
-        head.list("GET /api/v1/discovered-bmcs").catch(noneOnOlderHead),
-      ]),
+      Promise.all([head.list("GET /api/v1/discovered"), head.list("GET /api/v1/discovered-bmcs")]),
     );
     if (run.options.json === true) return run.json({ machines, ...(bmcs.length === 0 ? {} : { bmcs }) });
     const tables = [
@@ -43,11 +39,6 @@ export function addListDiscovered(program: Command, context: CliContext): void {
     if (tables.length === 0) run.terminal.err("no unknown machines discovered");
     else run.terminal.out(tables.join("\n\n"));
   });
-}
-
-function noneOnOlderHead(error: unknown): DiscoveredBmcResponse[] {
-  if (error instanceof AppError && error.reason?.code === "older-head") return [];
-  throw error;
 }
 
 function bmcColumns(nowMs: number): readonly Column<DiscoveredBmcResponse>[] {

@@ -10,7 +10,7 @@ import type { CliContext } from "../../run.ts";
 /** Adds the commands that change the cables, boot order, NICs, disks, size and GPUs of a lab machine. */
 export function addLabHardwareCommands(lab: Command, cli: CliContext): void {
   addCable(lab, "cut", cli);
-  addCable(lab, "reconnect", cli).alias("mend");
+  addCable(lab, "reconnect", cli);
   addBootPort(lab, cli);
   addReplaceNic(lab, cli);
   addPullDisk(lab, cli);
@@ -33,8 +33,8 @@ ${portWords}`,
     ],
   },
   reconnect: {
-    summary: "reconnect the cable of a machine's NIC (alias: lab mend)",
-    description: `Reconnects a cable that was disconnected with \`provision lab cut\`. \`provision lab mend\` is an alias of this command.
+    summary: "reconnect the cable of a machine's NIC",
+    description: `Reconnects a cable that was disconnected with \`provision lab cut\`.
 
 ${portWords}`,
     examples: [["sudo provision lab reconnect n001 znyx/2", "reconnect the second NIC of the ZNYX card"]],

@@ -122,8 +122,7 @@ function addAdd(lab: Command, cli: CliContext): void {
       "MAC address of the first NIC; with --unknown, it may be that of a node",
       oneMac,
     )
-    .option("--unknown", "do not register the machine as a node")
-    .addOption(new Option("--stranger", "alias of --unknown").implies({ unknown: true }));
+    .option("--unknown", "do not register the machine as a node");
   actOnLab<AddOptions>(command, addText, "other", cli, async (run, machine) => {
     const { labAdd } = await import("../../../testbed/lab/machines.ts");
     const { name, architecture, firmware, mac, unknown } = run.options;

@@ -93,7 +93,6 @@ export function addReboot(program: Command, context: CliContext): void {
       const before = await head.list("GET /api/v1/job-rules", { range: range || undefined });
       await requireRunningHead(head);
       if (batch !== undefined) return await rollOut(run, head, range, batch);
-      // A head of an earlier release rejects the field `fast`, even if it is false.
       const change = { kind: "reboot", now, ...(fast && { fast }) } as const;
       const ordered = await head.call("POST /api/v1/job-rules", { range, change, dryRun });
       const answer =

@@ -23,7 +23,7 @@ const text: CommandText = {
   ],
 };
 
-export function addShowRollout(parent: Command, context: CliContext): void {
+export function addRolloutStatus(parent: Command, context: CliContext): void {
   const command = define(parent, "status", text)
     .argument("[number]", "number of the rollout (default: the newest)")
     .option("--wait", "show its progress until it ends");
