@@ -3,6 +3,7 @@ import { ErrorList, type Report } from "../state/inventory/validate/report.ts";
 import { AppError, type ValidationError } from "../base/lib/errors.ts";
 import type { AddNodesRequest, GroupRequest, UpdateNodesRequest } from "../state/model/change-requests.ts";
 import type { ChangeResponse, ChangeResult } from "../state/model/responses/changes.ts";
+import { consents } from "../state/model/hazards.ts";
 import { inventoryReason, rejection, summarizeErrors } from "../state/model/inventory-errors.ts";
 import { pathText } from "../state/model/settings/path.ts";
 import {
@@ -183,6 +184,7 @@ function flagMessage(error: Pick<ValidationError, "message" | "reason">): string
 function flagHint(error: AppError): string | undefined {
   const reason = inventoryReason(error);
   if (reason?.code === "node-is-up") return "shut them down first, or use --force";
+  if (reason?.code === "hazard") return consents[reason.requires].hint(consents[reason.requires].flag);
   if (reason?.code === "nothing-to-set") return "provision set-node --help";
   if (reason?.code === "group-has-members")
     return `provision remove-group ${reason.group} --force, which also takes its members out of it`;

@@ -120,7 +120,6 @@ export function compose(config: Config, database: Database, options: ComposeOpti
     bmcAccounts,
     tasks,
     power,
-    powerTargets,
     memberAddresses,
   });
 
@@ -168,6 +167,7 @@ export function compose(config: Config, database: Database, options: ComposeOpti
   const inventory = createInventory({
     config,
     catalog,
+    bmcAccounts,
     urls,
     directory,
     nodeStore,

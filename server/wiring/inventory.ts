@@ -12,6 +12,7 @@ import { isOff } from "../state/model/phase.ts";
 import { generateSshHostKey } from "../nodes/overlay/files/ssh-host-key.ts";
 import { newImageConflicts } from "../nodes/overlay/image-conflicts.ts";
 import { fileWarnings } from "../nodes/overlay/file-warnings.ts";
+import { hasRunSystem } from "../nodes/power/own-system.ts";
 import { ProgramChecks } from "../nodes/overlay/program-checks.ts";
 import { checkSlurmInventory } from "../workload/slurm/inventory-check.ts";
 import type { UseCaseDeps } from "../admin/use-cases/deps.ts";
@@ -19,6 +20,7 @@ import type { BootFiles } from "./boot-files.ts";
 
 type Deps = Pick<
   UseCaseDeps,
+  | "bmcAccounts"
   | "catalog"
   | "config"
   | "credentials"
@@ -83,6 +85,8 @@ function createView(deps: Deps): InventoryDeps["view"] {
     headName: name,
     runningAt: deps.runningNodes.nodeAt,
     isLost: (node) => tracker.stateOf(node).phase === "lost",
+    hasBeenUp: (node) => hasRunSystem(deps, node),
+    bmcAccounts: deps.bmcAccounts,
     leasedTo: (ip) => leasedTo(deps, ip),
     dnsRecords: config.networkServices.dnsRecords,
     commandLineLength: commandLineMeter({ site: config, catalog, urls, rootArgument }),

@@ -117,7 +117,7 @@ test("doctor names a second NIC whose settings the head must not change", async 
   await doctorNames(/arp_ignore has been set to 0/);
 });
 
-test("add-node and apply choose no address at which a device replies, and warn of one that is given", async (t) => {
+test("add-node and apply choose no address at which a device replies, and refuse one that is given", async (t) => {
   const { rack, head, machine, directory, macOf } = await scene(t);
   await rack.sh(machine, "for last in 2 3 5 8 50 51; do ip address add 10.77.0.$last/24 dev nic0; done");
   await rack.sh(rack.head, "ip address add 10.77.0.7/24 dev lan0");
@@ -137,7 +137,9 @@ test("add-node and apply choose no address at which a device replies, and warn o
     "version: 1\nnodes: { n1: { serial: AAA1 }, n2: { serial: AAA2 }, n3: { serial: AAA3 } }\n",
   );
   await run("apply", file, "--yes");
-  assert.ok((await run("set-node", "n1", "--ip", "10.77.0.50")).includes(`in use (10.77.0.50 by ${device})`));
+  const move = ["set-node", "n1", "--ip", "10.77.0.50"];
+  assert.ok((await head.provision(...move)).stderr.includes(`in use (10.77.0.50 by ${device})`));
+  await run(...move, "--force");
   assert.doesNotMatch(await run("add-node", "n4", "--ip", "10.77.0.51", "--mac", device), /in use/);
   const { nodes } = JSON.parse(await run("list-nodes", "--json")) as NodesResponse;
   assert.deepEqual(

@@ -47,7 +47,7 @@ if [ "$1" = status ]; then { echo on; sed -n "s/^$2 //p" ${log}; } | tail -n 1; 
 `;
     writeFileSync(join(directory, "power/pdu"), pdu, { mode: 0o755 });
     await head.start();
-    await provision("add-node", "n[1-203]", "--mac", `${macOf(1)}+`, "--ip", "10.77.0.11+");
+    await provision("add-node", "n[1-203]", "--mac", `${macOf(1)}+`, "--ip", "10.77.0.11+", "--force");
     const base = "http://10.77.0.1:8080";
     const start = (first: number, count = 1) => {
       const nodes = Array.from({ length: count }, (_, index) => ({ mac: macOf(first + index), busy: 0.1 }));

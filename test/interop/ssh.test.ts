@@ -42,7 +42,7 @@ before(async () => {
   });
   head = createHeadProcess(rack, directory, { nfsBackend: "none" });
   await head.start();
-  await provision("add-node", "n[1-6]", "--ip", "10.77.0.11+");
+  await provision("add-node", "n[1-6]", "--ip", "10.77.0.11+", "--force");
   const user = generateSshHostKey("user");
   writeFileSync(key, user.privateKey, { mode: 0o600 });
   const { nodes } = parse(await provision("export", "--secrets")) as {

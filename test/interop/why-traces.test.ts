@@ -55,7 +55,7 @@ nodes:
   six: { macs: ["52:54:00:00:00:06"], ip: 10.77.0.16 }
 `,
   );
-  const applied = await head.provision("apply", file, "--yes");
+  const applied = await head.provision("apply", file, "--yes", "--force");
   assert.equal(applied.exitCode, 0, applied.stderr);
   const read = <T>(path: string): Promise<T> => readFromHead<T>(join(directory, "api.sock"), path);
   const reports = async (subject: string, expected: RegExp): Promise<void> => {

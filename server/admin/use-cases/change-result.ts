@@ -4,24 +4,35 @@ import type { Inventory } from "../../state/inventory/inventory.ts";
 import { differencesOf, effectsOf, withLiveUpdates } from "../../state/inventory/plan-response.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { FileDiffs, isFileContent } from "../../state/model/file-diffs.ts";
+import { type Consent, refuseHazards } from "../../state/model/hazards.ts";
 import { planLines, type ShownChange } from "../../state/model/plan-text.ts";
-import type { ChangeResult } from "../../state/model/responses/changes.ts";
+import type { ChangeResult, Hazard } from "../../state/model/responses/changes.ts";
 import { hiddenPathsOf, privatePathsOf } from "../../state/model/settings/secret-files.ts";
 import type { Author } from "../../state/store/history-store.ts";
 
 export type ChangeDeps = { inventory: Inventory };
 
-type Options = { directory: Directory; dryRun: boolean; author: Author; warnings?: readonly string[] };
+type Options = {
+  directory: Directory;
+  dryRun: boolean;
+  author: Author;
+  warnings?: readonly string[];
+  consent?: Consent;
+  /** The hazards that only the request shows. */
+  hazards?: readonly Hazard[];
+};
 
 /**
- * Describes a validated change as a plan, and commits it unless it is empty or a dry run. Call it inside `Inventory.exclusive`.
+ * Describes a validated change as a plan, and commits it unless it is empty, a dry run or refused. Call it inside `Inventory.exclusive`.
  * The description comes first, because it compares with the stored inventory and the history records its lines.
  */
 export async function describeAndCommit(
   { inventory }: ChangeDeps,
   change: Change,
-  { directory, dryRun, author, warnings = [] }: Options,
+  { directory, dryRun, author, warnings = [], consent = {}, hazards: known = [] }: Options,
 ): Promise<Omit<ChangeResult, "changed" | "unchanged" | "failed">> {
+  const hazards = [...(await inventory.hazards(change)), ...known];
+  refuseHazards(hazards, consent);
   const differences = differencesOf(change, allFiles);
   const changes = [...differences.groups, ...differences.nodes, ...(differences.services ?? [])];
   const hasEffect = !changes.every(isEmptyDiff);
@@ -33,8 +44,14 @@ export async function describeAndCommit(
     ? linesWithDiffs(change, directory, effects)
     : planLines(hasEffect ? { ...differences, ...effects } : {});
   if (!dryRun && changes.length > 0) await inventory.commit(change, lines, author);
-  if (warnings.length === 0) return { dryRun, lines, changes, ...effects };
-  return { dryRun, lines, warnings, changes, ...effects };
+  return {
+    dryRun,
+    lines,
+    ...(warnings.length > 0 && { warnings }),
+    ...(hazards.length > 0 && { hazards }),
+    changes,
+    ...effects,
+  };
 }
 
 function linesWithDiffs(change: Change, directory: Directory, effects: ShownChange): string[] {

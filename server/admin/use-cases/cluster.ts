@@ -26,6 +26,7 @@ import { ineffectiveFiles } from "../../state/inventory/validate/ineffective-fil
 import { AppError, formatError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
 import { mapInSlices } from "../../base/lib/steps.ts";
 import { type Caller, hasRole } from "../../state/model/access.ts";
+import { refuseHazards } from "../../state/model/hazards.ts";
 import { planLines } from "../../state/model/plan-text.ts";
 import type {
   EditRequest,
@@ -290,16 +291,20 @@ export class ClusterUseCases {
     await check(await newTemplateErrors(touched, target.directory));
     await check(await this.#inventory.fitErrors(target, (message) => allWarnings.push(message)));
     if (allWarnings.length > 0) answer.warnings = allWarnings;
+    const hazards = await this.#inventory.hazards(target);
+    if (hazards.length > 0) answer.hazards = hazards;
     const owners = [view.directory, target.directory].flatMap((each) => [...each.groups(), ...each.nodes()]);
     const privateFiles = privatePathsOf(owners).union(new Set(suspects));
     if (privateFiles.size > 0) answer.privateFiles = [...privateFiles];
     await this.#inventory.checkServers(target);
     const shown = withLiveUpdates(answer);
     const plan = { target, proposal, answer: await this.#site.complete(shown, target, proposal, review) };
-    // Ports and certificates can change without a change to the inventory, so they are checked again.
+    // Ports, certificates and hazards can change without a change to the inventory, so they are checked again.
     // Which files are skipped or overridden depends on the head and on the request.
     this.#cached =
-      target.savedServices.length + skipped.length + proposal.overridden.length === 0 ? plan : undefined;
+      target.savedServices.length + skipped.length + proposal.overridden.length + hazards.length === 0
+        ? plan
+        : undefined;
     return plan;
   }
 
@@ -330,6 +335,10 @@ export class ClusterUseCases {
     if (cached !== undefined) await this.#inventory.checkServers(target);
     checkPlan(answer, options);
     if (options.dryRun === true || isEmptyPlan(answer)) return answer;
+    refuseHazards(
+      cached === undefined ? (answer.hazards ?? []) : await this.#inventory.hazards(target),
+      options,
+    );
     checkSecrets(answer, target, { force: options.force === true, isRollback: options.isRollback === true });
     await this.#inventory.commit(target, planLines(answer), author);
     if (answer.services !== undefined) await this.#frontend.sync();

@@ -71,7 +71,10 @@ export class GroupUseCases {
     });
   }
 
-  remove({ name, force = false, dryRun = false }: RemoveGroupRequest, author: Author): Promise<ChangeResult> {
+  remove(
+    { name, force = false, bmcMoved, dryRun = false }: RemoveGroupRequest,
+    author: Author,
+  ): Promise<ChangeResult> {
     return this.#inventory.exclusive(async (view) => {
       const { directory } = view;
       const names = [...new Set(name.split(","))];
@@ -86,7 +89,13 @@ export class GroupUseCases {
       const change = replaceGroups(groups, undefined, directory);
       const rejected = `cannot remove the ${names.length === 1 ? "group" : "groups"} ${names.join(", ")}`;
       const warnings = await this.#checkReplacement(change, view, rejected);
-      const result = await describeAndCommit(this.#deps, change, { directory, dryRun, author, warnings });
+      const result = await describeAndCommit(this.#deps, change, {
+        directory,
+        dryRun,
+        author,
+        warnings,
+        consent: { bmcMoved },
+      });
       return { ...result, changed: names, unchanged: [], failed: [] };
     });
   }
@@ -162,6 +171,7 @@ export class GroupUseCases {
       dryRun,
       author,
       warnings,
+      consent: request,
     });
     const [changed, unchanged] = isUnchanged ? [[], [after.name]] : [[after.name], []];
     return { ...result, changed, unchanged, failed: [] };

@@ -23,7 +23,7 @@ import { localBootWarnings } from "../../state/inventory/validate/local-boot.ts"
 import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { ineffectiveFiles } from "../../state/inventory/validate/ineffective-files.ts";
 import { describeAndCommit, type ChangeDeps } from "./change-result.ts";
-import { checkRenumbering } from "../../state/inventory/renumbering.ts";
+import { renumberings } from "../../state/inventory/renumbering.ts";
 
 /**
  * Adds, updates and removes nodes. An invalid request changes nothing and throws AppError("invalid") with all its errors. The path of an
@@ -44,7 +44,7 @@ export class NodeUseCases {
       const added = await this.#planWithFreeAddresses(request, view);
       const validationWarnings = await this.#inventory.validate({ added });
       const warnings = await newNodeWarnings(request, added, view, validationWarnings);
-      const options = { directory: view.directory, dryRun, author, warnings };
+      const options = { directory: view.directory, dryRun, author, warnings, consent: request };
       const result = await describeAndCommit(this.#deps, { ...noChange, added }, options);
       return { ...result, changed: added.map(({ name }) => name), unchanged: [], failed: [] };
     });
@@ -60,7 +60,7 @@ export class NodeUseCases {
   }
 
   update(request: UpdateNodesRequest, author: Author): Promise<ChangeResult> {
-    const { range, dryRun = false, ...fields } = request;
+    const { range, dryRun = false, force: _force, bmcMoved: _moved, ...fields } = request;
     return this.#inventory.exclusive(async (view) => {
       const nodes = nodesOfRange(range, view.directory);
       if (Object.keys(fields).length === 0)
@@ -82,11 +82,11 @@ export class NodeUseCases {
         ...machineWarnings(updated, view.directory, this.#inventory.isUp),
         ...identityWarnings({ updated }, view),
         ...laneWarnings(updated),
-        ...checkRenumbering(request, updated),
         ...removalWarnings(request, edits, view.directory),
         ...bondWarnings(after, view.directory, view.site),
       ];
-      const options = { directory: view.directory, dryRun, author, warnings };
+      const hazards = renumberings(request, updated);
+      const options = { directory: view.directory, dryRun, author, warnings, consent: request, hazards };
       return {
         ...(await describeAndCommit(this.#deps, { ...noChange, updated }, options)),
         changed: updated.map(({ before }) => before.name),

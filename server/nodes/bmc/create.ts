@@ -6,8 +6,8 @@ import { BmcUseCases } from "./use-cases.ts";
 /** These set up the BMCs, and report their state. */
 export type Bmcs = { bmcSetups: BmcSetups; bmc: BmcUseCases };
 
-export function createBmcs(deps: Omit<BmcSetupsDeps, "findResponder"> & Power): Bmcs {
-  const { config, directory, tracker, bmcAccounts, tasks, power, powerTargets, memberAddresses } = deps;
+export function createBmcs(deps: Omit<BmcSetupsDeps, "findResponder"> & Pick<Power, "power">): Bmcs {
+  const { config, directory, tracker, bmcAccounts, tasks, power, memberAddresses } = deps;
   const bmcSetups = new BmcSetups({
     config,
     directory,
@@ -15,7 +15,6 @@ export function createBmcs(deps: Omit<BmcSetupsDeps, "findResponder"> & Power): 
     bmcAccounts,
     tasks,
     power,
-    powerTargets,
     memberAddresses,
     findResponder: responderFinder(config),
   });

@@ -11,7 +11,6 @@ import type { ClusterNode } from "../../state/model/node.ts";
 import type { BmcSetupResponse } from "../../state/model/responses/bmc.ts";
 import { bmcOf } from "../../state/model/settings/bmc.ts";
 import type { BmcAccounts } from "../../state/store/bmc-accounts.ts";
-import type { PowerTargets } from "../power/targets.ts";
 import type { LoginFailure, PowerUseCases } from "../power/use-cases.ts";
 import type { NodeTasks } from "../tasks/node-tasks.ts";
 import { knownAddresses, type OwnerOf } from "./known-addresses.ts";
@@ -28,7 +27,6 @@ export type BmcSetupsDeps = {
   bmcAccounts: BmcAccounts;
   tasks: NodeTasks;
   power: Pick<PowerUseCases, "logIn" | "admit">;
-  powerTargets: Pick<PowerTargets, "sharingError">;
   /** Returns the own addresses of two heads and their witness. */
   memberAddresses: () => readonly string[];
   findResponder: FindResponder;
@@ -169,7 +167,7 @@ export class BmcSetups {
   }
 
   async #planAll(): Promise<void> {
-    const { config, directory, powerTargets, bmcAccounts, memberAddresses } = this.#deps;
+    const { config, directory, bmcAccounts, memberAddresses } = this.#deps;
     const wanted = await mapInSlices(directory.nodes(), (node) => {
       const bmc = bmcOf(node, directory);
       if (bmcRefusal(config.isolation, bmc, node.ip) !== undefined) return undefined;
@@ -181,10 +179,7 @@ export class BmcSetups {
     const ownerOf: OwnerOf =
       wanted.length === 0 ? () => undefined : await knownAddresses(config, directory, memberAddresses());
     await mapInSlices(wanted, ({ node, bmc }) => {
-      const plan =
-        bmc.configure === true
-          ? (powerTargets.sharingError(node)?.message ?? planBmc(bmc, config, (ip) => ownerOf(ip, node)))
-          : "off";
+      const plan = bmc.configure === true ? planBmc(bmc, config, (ip) => ownerOf(ip, node)) : "off";
       // A corrected login or MAC address lets a failed setup try again, but does not repeat a finished one.
       const inputs = JSON.stringify([plan, bmc.mac, bmc.user, bmc.password]);
       const job = this.#jobs.get(node.id) ?? { node, plan, inputs, progress: freshProgress() };
@@ -260,15 +255,25 @@ export class BmcSetups {
   }
 
   async #logIn(job: Job, signal: AbortSignal): Promise<void> {
-    const { bmcAccounts, power } = this.#deps;
-    const { node, progress } = job;
+    const { bmcAccounts, directory, power } = this.#deps;
+    const { node, plan, progress } = job;
     const { pending: password = "", applied } = bmcAccounts.of(node);
+    let { address } = bmcAccounts.bmcOf(node, directory);
     const logIn = (): Promise<LoginFailure | undefined> =>
-      power.logIn(node, signal, { user: bmcAccountName, password });
+      power.logIn(node, signal, { user: bmcAccountName, password, ...(address && { address }) });
     let failure = await logIn();
     if (failure?.denial !== undefined && applied !== undefined && (await this.#repair(job, signal))) {
       progress.refusals += 1;
       failure = await logIn();
+    }
+    if (failure !== undefined && applied === undefined) {
+      // If the former login still works, further attempts with the new password could only make the BMC lock the account.
+      progress.lacksPending = (await power.logIn(node, signal)) === undefined;
+      // The node may have moved its BMC without confirming it. Only that BMC has the pending password.
+      if (!progress.lacksPending && typeof plan !== "string" && plan.address !== address) {
+        address = plan.address;
+        failure = await logIn();
+      }
     }
     if (failure === undefined) {
       if (applied !== undefined) delete progress.error;
@@ -277,18 +282,14 @@ export class BmcSetups {
         pending: undefined,
         applied: undefined,
         verified: applied,
+        address,
       });
     }
     if (failure.denial !== undefined) progress.refusals += 1;
     if (progress.refusals >= lockout.refusals && failure.denial !== undefined)
       progress.loginDueMs = this.#clock.nowMs() + lockout.pauseMs;
-    // If the former login still works, further attempts with the new password could only make the BMC lock the account.
-    if (applied === undefined) progress.lacksPending = (await power.logIn(node, signal)) === undefined;
-    else if (
-      progress.failures >= patientLogins ||
-      progress.refusals > 1 ||
-      progress.repair?.error !== undefined
-    )
+    if (applied === undefined) return;
+    if (progress.failures >= patientLogins || progress.refusals > 1 || progress.repair?.error !== undefined)
       progress.error = `the node has set up its BMC, but the head's login fails: ${failure.error}${await this.#causeOf(job, failure)}`;
   }
 

@@ -18,13 +18,18 @@ export function ownSystemOf({ directory, tracker }: Deps, node: ClusterNode): st
   return isLocal ? "it boots from its own disk" : undefined;
 }
 
+/** Returns true if the head has seen a machine start a kernel, or if the machine boots from its own disk. */
+export function hasRunSystem(deps: Deps, node: ClusterNode): boolean {
+  const { phase, lastHeartbeatMs } = deps.tracker.stateOf(node);
+  const hasStarted = lastHeartbeatMs !== undefined || (phase !== "new" && !isBeforeKernel(phase));
+  return hasStarted || ownSystemOf(deps, node) !== undefined;
+}
+
 /** Like `ownSystemOf`, but includes a machine that the head has never seen start a kernel. */
 export function possibleOwnSystemOf(deps: Deps, node: ClusterNode): string | undefined {
-  const { phase, lastHeartbeatMs } = deps.tracker.stateOf(node);
-  const isUnknown = lastHeartbeatMs === undefined && (phase === "new" || isBeforeKernel(phase));
-  return (
-    ownSystemOf(deps, node) ?? (isUnknown ? "it has never been up, and may run another system" : undefined)
-  );
+  return hasRunSystem(deps, node)
+    ? ownSystemOf(deps, node)
+    : "it has never been up, and may run another system";
 }
 
 /** Returns the result of an automatic power request that is refused, or undefined if the request may be sent. */

@@ -7,7 +7,7 @@ import type { Fence } from "../../state/model/member.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { PowerDriver, PowerTarget } from "../../state/model/power.ts";
-import { type Bmc, bmcOf } from "../../state/model/settings/bmc.ts";
+import { type Bmc, isOwnBmcAddress, writtenBmcAddress } from "../../state/model/settings/bmc.ts";
 import { parseBmcAddress, systemId } from "../../state/model/settings/bmc-address.ts";
 import type { BmcAccounts } from "../../state/store/bmc-accounts.ts";
 import { powerTiming } from "./timing.ts";
@@ -17,33 +17,26 @@ export type PowerDeps = {
   config: Config;
   directory: Directory;
   tracker: Tracker;
-  bmcAccounts: Pick<BmcAccounts, "of">;
+  bmcAccounts: BmcAccounts;
   labDriver: (() => Promise<PowerDriver>) | undefined;
   fence: Fence | undefined;
   recoveryHistory: { commanded: (node: ClusterNode) => Promise<void> };
 };
 
-export type Login = { user: string; password: string };
+export type Login = { user: string; password: string; address?: string };
 
 /** Chooses the driver for a node, and gives it what it needs to know. */
 export class PowerTargets {
   readonly #deps: PowerDeps;
   #drivers: Promise<Readonly<Record<string, PowerDriver>>> | undefined;
-  #sharing: { revision: number; nodes: Map<string | undefined, ClusterNode[]> } | undefined;
+  #sharing: { revision: string; nodes: Map<string | undefined, ClusterNode[]> } | undefined;
 
   constructor(deps: PowerDeps) {
     this.#deps = deps;
   }
 
-  /** Returns a node's `bmc` setting, with the head's own account if it has one. Without `configure`, a password in the setting wins. */
   bmcOf(node: ClusterNode): Bmc {
-    const bmc = bmcOf(node, this.#deps.directory);
-    const { password } = this.#deps.bmcAccounts.of(node);
-    const isWanted = bmc.configure === true || bmc.password === undefined;
-    const hasAccounts = bmc.driver === "ipmi" || bmc.driver === "redfish";
-    return password !== undefined && isWanted && hasAccounts
-      ? { ...bmc, user: bmcAccountName, password }
-      : bmc;
+    return this.#deps.bmcAccounts.bmcOf(node, this.#deps.directory);
   }
 
   /** Returns undefined if the node has no BMC. */
@@ -93,8 +86,11 @@ export class PowerTargets {
         hint: "set bmc.address, bmc.user and bmc.password; see provision help power",
       });
     }
-    const error = this.sharingError(node);
-    if (error !== undefined) throw error;
+    const others = this.#sharingWith(node).map((other) => other.name);
+    if (others.length > 0)
+      throw new AppError("conflict", `the same BMC is set for ${namesText(others)}`, {
+        hint: "give each node its own bmc.address, bmc.port or bmc.system",
+      });
     return driver;
   }
 
@@ -104,35 +100,33 @@ export class PowerTargets {
     return isolation && bmcRefusal(isolation, this.bmcOf(node), node.ip);
   }
 
-  /** Returns an error if another node has the same BMC. */
-  sharingError(node: ClusterNode): AppError | undefined {
-    const others = this.#sharingWith(node).map((other) => other.name);
-    if (others.length === 0) return undefined;
-    return new AppError("conflict", `the same BMC is set for ${namesText(others)}`, {
-      hint: "give each node its own bmc.address, bmc.port or bmc.system",
-    });
-  }
-
   /** Returns the other nodes with this node's BMC, so that a mistake in a setting cannot switch the wrong machine. */
   #sharingWith(node: ClusterNode): ClusterNode[] {
-    const { directory } = this.#deps;
+    const { directory, bmcAccounts } = this.#deps;
     const keyOf = (each: ClusterNode): string | undefined => {
-      const { driver } = this.bmcOf(each);
-      return driver === "ipmi" || driver === "redfish" ? this.bmcKey(each) : undefined;
+      if (bmcAccounts.addressOf(each, directory) === undefined) return undefined;
+      const { driver, command, system } = this.bmcOf(each);
+      return driver === "command" ? JSON.stringify([this.bmcKey(each), command, system]) : this.bmcKey(each);
     };
+    // A program gets the node's name too, so one address can serve several nodes, as that of a hypervisor does.
+    const mayShare = (each: ClusterNode): boolean =>
+      this.bmcOf(each).driver === "command" && !isOwnBmcAddress(writtenBmcAddress(each, directory));
     const systemOf = (each: ClusterNode): string | undefined => {
       const { driver, system } = this.bmcOf(each);
       return driver === "redfish" && system !== undefined ? systemId(system).toLowerCase() : undefined;
     };
     const key = keyOf(node);
     if (key === undefined) return [];
-    const revision = directory.revision();
+    const revision = `${directory.revision()} ${bmcAccounts.revision}`;
     if (this.#sharing?.revision !== revision)
       this.#sharing = { revision, nodes: Map.groupBy(directory.nodes(), keyOf) };
     const system = systemOf(node);
     // A node that names no system gets the BMC's only one, which another node may name.
     return (this.#sharing.nodes.get(key) ?? []).filter(
-      (other) => other.id !== node.id && (system === undefined || (systemOf(other) ?? system) === system),
+      (other) =>
+        other.id !== node.id &&
+        !(mayShare(node) && mayShare(other)) &&
+        (system === undefined || (systemOf(other) ?? system) === system),
     );
   }
 

@@ -6,6 +6,7 @@ import type { HttpService } from "../model/http-service.ts";
 import { namesText } from "../model/names-text.ts";
 import type { Network } from "../model/network.ts";
 import type { ClusterNode, DiscoveredMachine, Group, SshHostKey } from "../model/node.ts";
+import type { BmcAccounts } from "../store/bmc-accounts.ts";
 import type { Before, FormerNode } from "../store/history-text.ts";
 import type { NewNode } from "../store/node-store.ts";
 import type { RemovedMachines } from "../store/removed-machines.ts";
@@ -36,6 +37,8 @@ export type InventoryView = {
   /** Returns the node that runs with an address. It keeps that address until it boots. */
   runningAt?: (ip: Ipv4) => ClusterNode | undefined;
   isLost?: (node: ClusterNode) => boolean;
+  hasBeenUp?: (node: ClusterNode) => boolean;
+  bmcAccounts?: BmcAccounts;
   /** Returns the machine that may still use its lease on an address. It need not have an agent or be a node. */
   leasedTo?: (ip: Ipv4) => Mac | undefined;
   /** Returns the device that has replied to a probe of an address. It knows only the addresses that the current change has probed. */

@@ -7,6 +7,7 @@ import type { Directory } from "../model/directory.ts";
 import { rejection, similarityKey } from "../model/inventory-errors.ts";
 import type { ClusterNode, SshHostKey } from "../model/node.ts";
 import { shortened } from "../model/plan-text.ts";
+import type { Hazard } from "../model/responses/changes.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import { secretPathsOf } from "../model/settings/secret-files.ts";
 import type { EffectiveSettings, Settings } from "../model/settings/settings.ts";
@@ -15,7 +16,8 @@ import type { HistoryWrites, InventoryChange, NodeStore } from "../store/node-st
 import type { KeptRecords, LastBoot, Removal, RemovedMachines } from "../store/removed-machines.ts";
 import { beforeOf, type Change, type InventoryView, linesKept, noChange, summaryOf } from "./change.ts";
 import { AddressProbes, type ProbeAddresses } from "./address-probes.ts";
-import { addressesInUse, addressesThatReply, movedBmcs, readdressed } from "./addresses-in-use.ts";
+import { addressesInUse, heldAddresses, readdressed } from "./addresses-in-use.ts";
+import { movedBmcs, rememberBmcs } from "./moved-bmcs.ts";
 import { changedNodes, inheritingNodes, withGroupsAndSiteFiles } from "./affected-nodes.ts";
 import { LiveDirectory } from "./live-directory.ts";
 import { addressError, bmcReservationError } from "./validate/change.ts";
@@ -253,13 +255,13 @@ export class Inventory {
 
   /**
    * Returns the errors of nodes whose root file or partitions would be too large for their hardware, or whose files could not be
-   * installed over their image. It also warns about new addresses that are in use, and about BMCs whose address changes.
+   * installed over their image. It also probes the new addresses for `hazards`.
    */
   async fitErrors(change: Partial<Change>, warn: Warn = () => {}): Promise<readonly ValidationError[]> {
     const { directory } = this.#deps;
-    await this.#warnAboutUsedAddresses(change, warn);
+    for (const warning of heldAddresses(change, this.#deps.view())) warn(warning);
+    await this.#probes.probe(readdressed(change).map(({ ip }) => ip));
     const proposed = withGroupsAndSiteFiles(directory, change);
-    for (const warning of movedBmcs(change, directory, proposed)) warn(warning);
     const affected = [
       ...(await changedNodes(change)),
       ...(await inheritingNodes(change, directory, proposed)),
@@ -269,10 +271,10 @@ export class Inventory {
     return [...spaceErrors, ...fileErrors];
   }
 
-  async #warnAboutUsedAddresses(change: Partial<Change>, warn: Warn): Promise<void> {
-    for (const warning of addressesInUse(change, this.#deps.view())) warn(warning);
-    await this.#probes.probe(readdressed(change).map(({ ip }) => ip));
-    for (const warning of addressesThatReply(change, this.#viewWithProbes())) warn(warning);
+  /** Returns the effects of a validated change that its request must accept. Call it inside `exclusive`. */
+  async hazards(change: Change): Promise<Hazard[]> {
+    const view = this.#viewWithProbes();
+    return [...(await movedBmcs(change, view)), ...addressesInUse(change, view)];
   }
 
   async #spaceErrors(
@@ -324,6 +326,7 @@ export class Inventory {
     const number = this.#changeNumber + 1;
     const stored = storeFields(change);
 
+    await rememberBmcs(change, this.#deps.view());
     const record = await this.#historyRecord(change, number, lines, author);
     const removals = await this.#prepareRemovals(change.removed);
     // A machine that was removed earlier gets its records back when it is added again.

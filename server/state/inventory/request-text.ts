@@ -29,6 +29,7 @@ type CommonText = {
   options?: readonly string[];
   /** Each is `PATH=VALUE`. */
   settings?: readonly string[];
+  bmcMoved?: boolean;
   dryRun?: boolean;
 } & Pick<CommonFields, (typeof listEdits)[number]>;
 
@@ -43,7 +44,7 @@ export const listEdits = [
 /** Paths of settings to remove. */
 type UnsetText = { unset?: readonly string[] };
 
-type NodeText = { range: string; note?: string } & PerNodeText & CommonText;
+type NodeText = { range: string; note?: string; force?: boolean } & PerNodeText & CommonText;
 
 export type AddNodesText = NodeText &
   UnsetText & { like?: string; fromDiscovered?: readonly string[] | true };
@@ -60,6 +61,7 @@ export function parseAddNodes(texts: AddNodesText, report: Report): AddNodesRequ
     ...parseCommon(texts, report),
   };
   if (texts.note !== undefined) request.note = texts.note;
+  if (texts.force !== undefined) request.force = texts.force;
   if (texts.like !== undefined) request.like = texts.like;
   if (fromDiscovered !== undefined)
     request.fromDiscovered = fromDiscovered === true ? true : parseDiscovered(fromDiscovered, report);
@@ -74,6 +76,7 @@ export function parseUpdateNodes(texts: UpdateNodesText, report: Report): Update
     ...parseCommon(texts, report),
   };
   if (texts.note !== undefined) request.note = texts.note;
+  if (texts.force !== undefined) request.force = texts.force;
   if (addMacs !== undefined) request.addMacs = parseMacs(addMacs, below(report, ["addMacs"]));
   if (rename !== undefined) request.rename = rename;
   return request;
@@ -105,6 +108,7 @@ function parseCommon(texts: CommonText & UnsetText, report: Report): CommonField
       ...(settings ?? []).flatMap((text) => parseSetting(text, report)),
     ];
   }
+  if (texts.bmcMoved !== undefined) fields.bmcMoved = texts.bmcMoved;
   if (dryRun !== undefined) fields.dryRun = dryRun;
   return fields;
 }

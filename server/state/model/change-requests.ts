@@ -2,7 +2,7 @@ import { z } from "zod";
 import { readIpv4, readMac } from "../../base/lib/read-address.ts";
 import { loaderKinds } from "./arch.ts";
 import { parseClientId, parseStoredRelayPort, parseUuid } from "./machine-identity.ts";
-import { flag, text } from "./request-fields.ts";
+import { bmcMoved, flag, text } from "./request-fields.ts";
 import { readSerial } from "./serial-number.ts";
 import { settingsSchema } from "./settings/schema.ts";
 import type { Settings } from "./settings/settings.ts";
@@ -81,6 +81,7 @@ const commonFields = {
   settings: settings.nullable().exactOptional(),
   /** Applied in order, after `settings`. */
   settingEdits: list(settingEdit).exactOptional(),
+  bmcMoved,
   dryRun: flag,
 };
 
@@ -97,6 +98,7 @@ const nodeFields = {
   relayPort: perNode(relayPort).nullable().exactOptional(),
   /** One line of text. `null` or an empty text removes the note. */
   note: text.nullable().exactOptional(),
+  force: flag.describe("Also assign addresses that are in use, or renumber a link with a `+`."),
   ...commonFields,
 };
 
@@ -124,6 +126,7 @@ export const groupSchema = z.strictObject({ name: text, ...commonFields });
 export const removeGroupSchema = z.strictObject({
   name: text.describe("A group, or several separated by commas."),
   force: flag.describe("Also remove a group that has members. They keep their other groups."),
+  bmcMoved,
   dryRun: flag,
 });
 

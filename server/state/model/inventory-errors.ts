@@ -13,6 +13,8 @@ export type InventoryReason =
   | { code: "sequence-exhausted"; nodes: string; start: string }
   /** A setting names a MAC address that is not one of the node's. If a group has that setting, `affected` lists the group's nodes. */
   | { code: "foreign-mac"; mac: string; affected?: string }
+  /** `requires` is the field of the request that accepts the hazard. */
+  | { code: "hazard"; requires: "force" | "bmcMoved" }
   | { code: "group-has-members"; group: string }
   | { code: "group-has-children"; child: string };
 

@@ -101,6 +101,8 @@ export type Outcome = Pick<ChangeResponse, "lines" | "failed" | "warnings"> & {
   notes?: readonly string[] | undefined;
   /** The changes to the content of files. `hash` must cover them. */
   files?: readonly FileDiff[];
+  /** Check boxes that only this plan needs. */
+  options?: Dialog<unknown>["options"];
   /** Identifies the plan to the service, if the service checks plans itself. */
   hash?: string;
 };

@@ -7,6 +7,9 @@ export const text = z.string().max(100_000);
 export const optionalText = text.exactOptional();
 export const flag = z.boolean().exactOptional();
 export const dryRun = flag.describe("Validate and report, but change nothing.");
+export const bmcMoved = flag.describe(
+  "Confirms that the BMCs have the addresses that `bmc.address` yields after the change.",
+);
 
 /** Limits a request about an image to one of its architectures. */
 export const architecture = z.enum(imageArchitectures).exactOptional();

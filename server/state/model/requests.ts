@@ -2,7 +2,7 @@ import { z } from "zod";
 import { limits } from "../../base/lib/limits.ts";
 import { priorityNames } from "./node-log.ts";
 import { powerChanges } from "./power.ts";
-import { dryRun, flag, optionalText, text } from "./request-fields.ts";
+import { bmcMoved, dryRun, flag, optionalText, text } from "./request-fields.ts";
 import { sourceFileSchema } from "./source-file.ts";
 import { siteEntrySchema } from "./site-files.ts";
 
@@ -69,7 +69,10 @@ export type PlanRequest = z.output<typeof planRequestSchema>;
 
 const confirmed = {
   plan: optionalText.describe("The hash of a plan. The request is rejected if that plan is out of date."),
-  force: flag.describe("Also remove nodes that are up, or give their machines to other nodes."),
+  force: flag.describe(
+    "Also remove nodes that are up, give their machines to other nodes, or assign addresses that are in use.",
+  ),
+  bmcMoved,
   overrideEdits: flag.describe(
     "Let the site's files take precedence over files that were edited on the head. Otherwise those stay in use. In a dry run, the default is true.",
   ),
@@ -99,7 +102,10 @@ export const editSchema = z.strictObject({
       "The `change` in the reason of an `edit-conflict`. The edited values then win, unless a later change exists.",
     ),
   plan: confirmed.plan,
-  force: flag.describe("Also remove secrets, or exchange the machines of nodes that are up."),
+  force: flag.describe(
+    "Also remove secrets, exchange the machines of nodes that are up, or assign addresses that are in use.",
+  ),
+  bmcMoved,
   dryRun,
 });
 export type EditRequest = z.output<typeof editSchema>;

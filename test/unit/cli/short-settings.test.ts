@@ -149,17 +149,18 @@ test("export keeps the derived addresses of a range of nodes", async (t) => {
 
 test("counting a range again does not give a new node the address of another", async (t) => {
   const head = offlineHead(t);
-  const count = async () =>
-    (await head.run("set-node", "all", ...flags("infiniband.ib0.addresses=10.2.0.1/16+"))).stderr;
+  const count = () => head.run("set-node", "all", ...flags("infiniband.ib0.addresses=10.2.0.1/16+"));
   await head.run("add-node", "n[1-2]");
-  assert.doesNotMatch(await count(), /renumbers/);
+  await count();
   await head.run("add-node", "n3");
-  assert.doesNotMatch(await count(), /renumbers/);
+  await count();
   await head.run("add-node", "gpu1");
-  await assert.rejects(count(), /would renumber ib0 of n\[1-3], and give one of their addresses to gpu1/);
+  await assert.rejects(count(), /would renumber ib0 of n\[1-3]/);
   assert.deepEqual((await settingsOf(head, "n1")).infiniband.ib0.addresses, ["10.2.0.1/16"]);
-  const moved = await head.run("set-node", "all", ...flags("infiniband.ib0.addresses=10.3.0.1/16+"));
-  assert.match(moved.stderr, /warning: the \+ renumbers ib0 of n\[1-3]/);
+  const move = ["set-node", "n[1-3]", ...flags("infiniband.ib0.addresses=10.3.0.1/16+")];
+  await assert.rejects(head.run(...move), /would renumber ib0 of n\[1-3]/);
+  await head.run(...move, "--force");
+  assert.deepEqual((await settingsOf(head, "n1")).infiniband.ib0.addresses, ["10.3.0.1/16"]);
 });
 
 test("content=@FILE keeps a program executable, and widens no mode", async (t) => {

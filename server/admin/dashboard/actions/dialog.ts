@@ -155,12 +155,14 @@ function planReply(request: Request, outcome: Outcome): Reply {
       outcome.lines.length === 0
         ? []
         : [...(outcome.warnings ?? []), ...(outcome.notes ?? [])].map((note) => clipped(note)),
-    options: action.options?.map(({ name, label, type = "checkbox" }) => ({
-      name,
-      label,
-      type,
-      value: values(name),
-    })),
+    options: [...(action.options ?? []), ...(outcome.options ?? [])].map(
+      ({ name, label, type = "checkbox" }) => ({
+        name,
+        label,
+        type,
+        value: values(name),
+      }),
+    ),
     digest: digestOf(outcome),
   };
   return { template: "plan", data };

@@ -10,7 +10,9 @@ import { changedFiles } from "../../../state/model/file-diffs.ts";
 import { kernelArgumentSyntax } from "../../../state/model/kernel-argument-list.ts";
 import { planLines } from "../../../state/model/plan-text.ts";
 import { secretWarnings } from "../../../state/model/secret-change-text.ts";
-import type { Field } from "../../../state/model/operation.ts";
+import { consents } from "../../../state/model/hazards.ts";
+import type { ChangeResult } from "../../../state/model/responses/changes.ts";
+import type { Field, Outcome } from "../../../state/model/operation.ts";
 import type { UseCases } from "../../use-cases/use-cases.ts";
 import type { Values } from "../text.ts";
 import type { Action } from "./action.ts";
@@ -135,6 +137,21 @@ const ip: Field<UseCases> = {
   help: "Default: the lowest free address outside the pool.",
 };
 
+/** Returns the hazards that the user has accepted. A plan accepts all, so that it can show them with their check boxes. */
+function consentOf(values: Values, dryRun: boolean): { force: boolean; bmcMoved: boolean } {
+  return { force: dryRun || values("force") !== "", bmcMoved: dryRun || values("bmcMoved") !== "" };
+}
+
+/** Adds the hazards of a change to its outcome, and a check box for each kind. */
+function withHazards({ hazards = [], ...outcome }: Outcome & Pick<ChangeResult, "hazards">): Outcome {
+  const names = [...new Set(hazards.map(({ requires }) => requires))];
+  return {
+    ...outcome,
+    notes: [...(outcome.notes ?? []), ...hazards.map(({ message }) => message)],
+    options: names.map((name) => ({ name, label: consents[name].label })),
+  };
+}
+
 export const inventoryActions: Readonly<Record<string, Action>> = {
   adopt: {
     route: "POST /api/v1/nodes",
@@ -145,7 +162,7 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
     run: (values, { useCases, author, dryRun }) => {
       const flags = { range: values("name"), fromDiscovered: [values("mac")], ...address(values) };
       const request = parsed((report) => parseAddNodes({ ...flags, ...edits(values), dryRun }, report));
-      return useCases.nodes.add(request, author);
+      return useCases.nodes.add({ ...request, ...consentOf(values, dryRun) }, author).then(withHazards);
     },
   },
   "add-node": {
@@ -188,10 +205,8 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
         ...edits(values),
         dryRun,
       };
-      return useCases.nodes.add(
-        parsed((report) => parseAddNodes(flags, report)),
-        author,
-      );
+      const request = parsed((report) => parseAddNodes(flags, report));
+      return useCases.nodes.add({ ...request, ...consentOf(values, dryRun) }, author).then(withHazards);
     },
   },
   "set-node": {
@@ -204,7 +219,7 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
     run: async (values, { useCases, author, dryRun }) => {
       const flags = { range: values("range"), ...requiredEdits(values), dryRun };
       const request = parsed((report) => parseUpdateNodes(flags, report));
-      return useCases.nodes.update(request, author);
+      return useCases.nodes.update({ ...request, ...consentOf(values, dryRun) }, author).then(withHazards);
     },
   },
   "set-group": {
@@ -218,7 +233,8 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
     run: async (values, { useCases, author, dryRun }) => {
       const flags = { name: values("group"), ...requiredEdits(values), dryRun };
       const request = parsed((report) => parseGroup(flags, report));
-      return useCases.groups.update(request, author);
+      const { bmcMoved } = consentOf(values, dryRun);
+      return useCases.groups.update({ ...request, bmcMoved }, author).then(withHazards);
     },
   },
   "rename-group": {
@@ -245,12 +261,18 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
     subject: "to",
     title: (values) => `Undo change ${Number(values("to")) + 1} and all later ones`,
     isDestructive: true,
-    options: [{ name: "force", label: "Also remove nodes that are up, or exchange their machines" }],
+    options: [
+      {
+        name: "force",
+        label: "Also remove nodes that are up, exchange their machines, or assign addresses that are in use",
+      },
+    ],
     run: async (values, { useCases, author, dryRun, hash }) => {
       if (!/^\d{1,9}$/.test(values("to"))) throw new AppError("invalid", "expected the number of a change");
       const request = {
         to: Number(values("to")),
         force: values("force") !== "",
+        bmcMoved: values("bmcMoved") !== "",
         dryRun,
         overrideEdits: false,
       };
@@ -262,13 +284,17 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
         ...plan.protected.map((name) => ({ name, message: "is up and would be removed" })),
         ...(plan.reassigned ?? []).map((name) => ({ name, message: "is up and would get another machine" })),
       ];
-      return {
+      const { forced = [], others = [] } = Object.groupBy(plan.hazards ?? [], ({ requires }) =>
+        requires === "force" ? "forced" : "others",
+      );
+      return withHazards({
+        hazards: others,
         hash: plan.hash,
         files: dryRun ? await changedFiles(plan) : [],
         lines: planLines(plan),
         failed: request.force ? [] : running,
-        notes: [...secretWarnings(plan), ...(plan.warnings ?? [])],
-      };
+        notes: [...secretWarnings(plan), ...(plan.warnings ?? []), ...forced.map(({ message }) => message)],
+      });
     },
   },
 };

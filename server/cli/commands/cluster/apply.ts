@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { carryOut, type CarryOutFlags } from "./carry-out.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
+import { bmcMovedFlag } from "../nodes/field-flags.ts";
 import { readSite } from "../../site-directory.ts";
 
 const text: CommandText = {
@@ -42,8 +43,9 @@ export function addApply(program: Command, context: CliContext): void {
     )
     .option(
       "--force",
-      "also remove omitted secrets and nodes that are up, or give their machines to other nodes",
-    );
+      "also remove omitted secrets and nodes that are up, give their machines to other nodes, or assign addresses that are in use",
+    )
+    .option(...bmcMovedFlag);
   act<CarryOutFlags & { merge?: boolean }>(command, text, "changes", context, async (run, file = "") => {
     const request = {
       ...(await readSite(file, (message) => run.log().warn({}, message))),

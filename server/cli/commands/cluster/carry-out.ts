@@ -6,7 +6,13 @@ import type { Run } from "../../run.ts";
 import { withFlagWording } from "../../inventory-flags.ts";
 import { ask } from "../../prompt.ts";
 
-export type CarryOutFlags = { plan?: string; yes?: boolean; force?: boolean; overrideEdits?: boolean };
+export type CarryOutFlags = {
+  plan?: string;
+  yes?: boolean;
+  force?: boolean;
+  bmcMoved?: boolean;
+  overrideEdits?: boolean;
+};
 
 /** Computes and prints a plan, asks for confirmation if it removes anything, then applies exactly that plan. */
 export async function carryOut(
@@ -14,10 +20,16 @@ export async function carryOut(
   plan: (head: HeadClient) => Promise<PlanResponse>,
   apply: (
     head: HeadClient,
-    confirmed: { plan?: string; force?: boolean | undefined; overrideEdits?: boolean; dryRun?: boolean },
+    confirmed: {
+      plan?: string;
+      force?: boolean | undefined;
+      bmcMoved?: boolean | undefined;
+      overrideEdits?: boolean;
+      dryRun?: boolean;
+    },
   ) => Promise<PlanResponse>,
 ): Promise<void> {
-  const { json = false, dryRun = false, force, yes = false, overrideEdits = false } = run.options;
+  const { json = false, dryRun = false, force, bmcMoved, yes = false, overrideEdits = false } = run.options;
   await run.head(async (head) => {
     let planned = await withFlagWording(plan(head));
     // A script must neither fail because of a repair that was made on the head, nor undo it.
@@ -46,6 +58,7 @@ export async function carryOut(
       apply(head, {
         plan: run.options.plan ?? planned.hash,
         force,
+        bmcMoved,
         ...(overriddenEdits && { overrideEdits: true }),
       }),
     );

@@ -1,5 +1,6 @@
 import { foldNames } from "../../../../common/fold-names.ts";
 import { FileDiffs } from "../../../state/model/file-diffs.ts";
+import { consents } from "../../../state/model/hazards.ts";
 import { effectLines, valueLines } from "../../../state/model/plan-text.ts";
 import type { PlanResponse, PlannedChange } from "../../../state/model/responses/changes.ts";
 import { secretWarnings } from "../../../state/model/secret-change-text.ts";
@@ -18,6 +19,8 @@ export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
     terminal.out(
       terminal.paint("red", `removing nodes that are up requires --force: ${foldNames(answer.protected)}`),
     );
+  for (const { requires, message } of answer.applied ? [] : (answer.hazards ?? []))
+    terminal.out(terminal.paint("red", `requires ${consents[requires].flag}: ${message}`));
   if (answer.reassigned !== undefined && !answer.applied)
     terminal.out(
       terminal.paint(

@@ -3,6 +3,7 @@ import { carryOut, type CarryOutFlags } from "./carry-out.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/errors.ts";
 import type { CliContext } from "../../run.ts";
+import { bmcMovedFlag } from "../nodes/field-flags.ts";
 
 const text: CommandText = {
   summary: "restore the inventory to an earlier state",
@@ -23,7 +24,11 @@ export function addRollback(program: Command, context: CliContext): void {
       "--override-edits",
       "take precedence over templates, Slurm files and image definitions that were edited on the head, without asking",
     )
-    .option("--force", "also remove nodes that are up, or give their machines to other nodes");
+    .option(
+      "--force",
+      "also remove nodes that are up, give their machines to other nodes, or assign addresses that are in use",
+    )
+    .option(...bmcMovedFlag);
   act<CarryOutFlags>(command, text, "changes", context, async (run, number = "") => {
     if (!/^\d{1,9}$/.test(number))
       throw usageError("", `expected a change number, found "${number}"`, "provision history");

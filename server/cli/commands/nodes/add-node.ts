@@ -8,6 +8,7 @@ import type { CliContext, Run } from "../../run.ts";
 import { addNodesFromFlags } from "../../inventory-flags.ts";
 import {
   addFieldFlags,
+  bmcMovedFlag,
   type FieldFlag,
   listFlags,
   settingFlag,
@@ -107,6 +108,8 @@ const flags: readonly FieldFlag[] = [
   ...listFlags,
   settingFlag,
   unsetFlag,
+  bmcMovedFlag,
+  ["--force", "also assign addresses that are in use"],
 ];
 
 export function addAddNode(program: Command, context: CliContext): void {

@@ -10,8 +10,9 @@ import { ask } from "../../prompt.ts";
 import type { Run } from "../../run.ts";
 import { reportApplied } from "../cluster/carry-out.ts";
 import { reportPlan } from "../cluster/plan-report.ts";
+import { bmcMovedFlag } from "./field-flags.ts";
 
-export type EditOptions = { resume?: string; yes?: boolean; force?: boolean };
+export type EditOptions = { resume?: string; yes?: boolean; force?: boolean; bmcMoved?: boolean };
 
 /** The part of the help that edit-node and edit-group share. */
 export const editDetails = `The editor is $VISUAL, $EDITOR, editor or vi. When it exits, the command shows the plan and applies it, on a terminal after a confirmation. If the text has errors, the editor opens again with them at the top. To give up, exit it without a change.
@@ -28,7 +29,11 @@ export function withEditOptions(command: Command): Command {
   return command
     .option("--resume <file>", "continue an edit that was not applied")
     .option("--yes", "apply the plan without asking")
-    .option("--force", "also remove secrets, or exchange the machines of nodes that are up");
+    .option(
+      "--force",
+      "also remove secrets, exchange the machines of nodes that are up, or assign addresses that are in use",
+    )
+    .option(...bmcMovedFlag);
 }
 
 /** Edits entries of the inventory. `commandLine` is the command that can resume the edit. */
@@ -99,10 +104,10 @@ async function editUntilValid(run: Run<EditOptions>, file: EditedFile): Promise<
 
 /** Returns false after a dry run. */
 async function planAndApply(run: Run<EditOptions>, request: EditRequest): Promise<boolean> {
-  const { json = false, dryRun = false, yes = false, force = false } = run.options;
+  const { json = false, dryRun = false, yes = false, force = false, bmcMoved = false } = run.options;
   const send = (fields: Pick<EditRequest, "dryRun" | "plan">): Promise<PlanResponse> =>
     run.head((head) =>
-      withFlagWording(head.call("POST /api/v1/cluster/edit", { ...request, force, ...fields })),
+      withFlagWording(head.call("POST /api/v1/cluster/edit", { ...request, force, bmcMoved, ...fields })),
     );
   let planned = await send({ dryRun: true });
   for (;;) {

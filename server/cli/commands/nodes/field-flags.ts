@@ -55,6 +55,11 @@ export const unsetFlag: FieldFlag = [
   collect,
 ];
 
+export const bmcMovedFlag = [
+  "--bmc-moved",
+  "confirm that the BMCs have the addresses that bmc.address yields after this change",
+] as const;
+
 /** Returns the options with the content of the files that settings name as `@FILE`. */
 export function withFiles<Options extends Pick<GroupText, "settings">>(options: Options): Options {
   return options.settings === undefined

@@ -3,6 +3,7 @@ import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 import { flagResponse } from "../../inventory-flags.ts";
+import { bmcMovedFlag } from "./field-flags.ts";
 
 const text: CommandText = {
   summary: "remove groups",
@@ -17,9 +18,11 @@ const text: CommandText = {
 export function addRemoveGroup(program: Command, context: CliContext): void {
   const command = define(program, "remove-group", text)
     .argument("<name...>", "names of the groups")
-    .option("--force", "also remove a group that has members");
-  act<{ force?: boolean }>(command, text, "changes", context, async (run, ...names) => {
-    const request = { name: names.join(","), force: run.options.force, dryRun: run.options.dryRun };
+    .option("--force", "also remove a group that has members")
+    .option(...bmcMovedFlag);
+  act<{ force?: boolean; bmcMoved?: boolean }>(command, text, "changes", context, async (run, ...names) => {
+    const { force, bmcMoved, dryRun } = run.options;
+    const request = { name: names.join(","), force, bmcMoved, dryRun };
     const answer = await run.head((head) => flagResponse(head.call("DELETE /api/v1/groups/:name", request)));
     return reportChange(run, { done: "removed", wouldBe: "would remove" }, answer);
   });

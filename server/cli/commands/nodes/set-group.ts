@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
-import { addFieldFlags, listFlags, requireChange, unsetFlag } from "./field-flags.ts";
+import { addFieldFlags, bmcMovedFlag, listFlags, requireChange, unsetFlag } from "./field-flags.ts";
 import { groupFlags, type GroupOptions, saveGroup } from "./group-flags.ts";
 
 const text: CommandText = {
@@ -33,7 +33,7 @@ const text: CommandText = {
 
 export function addSetGroup(program: Command, context: CliContext): void {
   const command = define(program, "set-group", text).argument("<name>", "name of the group");
-  addFieldFlags(command, [...groupFlags, ...listFlags, unsetFlag]);
+  addFieldFlags(command, [...groupFlags, ...listFlags, unsetFlag, bmcMovedFlag]);
   act<GroupOptions>(command, text, "changes", context, async (run, name = "") => {
     requireChange(command, run.options);
     const answer = await saveGroup(run, "PATCH /api/v1/groups/:name", name);

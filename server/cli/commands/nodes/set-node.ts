@@ -7,6 +7,7 @@ import type { CliContext } from "../../run.ts";
 import { updateNodesFromFlags } from "../../inventory-flags.ts";
 import {
   addFieldFlags,
+  bmcMovedFlag,
   type FieldFlag,
   listFlags,
   requireChange,
@@ -91,6 +92,8 @@ const flags: readonly FieldFlag[] = [
   ["--rename <names>", "new name, or a range with one name for each node, in the same order"],
   settingFlag,
   unsetFlag,
+  bmcMovedFlag,
+  ["--force", "also assign addresses that are in use, or renumber a link with FIRST+"],
 ];
 
 export function addSetNode(program: Command, context: CliContext): void {

@@ -52,11 +52,22 @@ const inheritedBy = texts
   .exactOptional()
   .describe("The nodes that inherit from a changed or removed group. Absent if there are none.");
 
+const hazardRows = rows({
+  requires: z.enum(["force", "bmcMoved"]).describe("The field of the request that accepts the hazard."),
+  message: text,
+});
+export type Hazard = z.output<typeof hazardRows>[number];
+
+const hazards = hazardRows
+  .exactOptional()
+  .describe("The effects on addresses that the request must accept. Absent if there are none.");
+
 export const changeResultSchema = named("ChangeResult", "The result of a change to the inventory.", {
   ...changeSchema.shape,
   failed: rows({ name: text, message: text, reason }).describe(failures),
   changes: plannedChanges.describe("The old and new values, except the content of files."),
   inheritedBy,
+  hazards,
   reboots: reboots.exactOptional().describe("As in a plan. Absent for a change to an HTTP service."),
 });
 export type ChangeResult = z.output<typeof changeResultSchema>;
@@ -122,6 +133,7 @@ export const planSchema = named("Plan", "The changes that lead to a cluster file
     .exactOptional()
     .describe("What remains to do after the change, in order. Absent if nothing does."),
   inheritedBy,
+  hazards,
   reboots,
   protected: texts.describe("The nodes that are up and would be removed, which requires `force`."),
   secrets: rows({ path: text, change: z.enum(["removed", "replaced", "published"]), owners: texts })

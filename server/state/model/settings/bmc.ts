@@ -37,6 +37,19 @@ export function bmcOf(
   return { ...rest, driver, address: place.host, ...(isDefault ? {} : { port }) };
 }
 
+/** Returns a node's `bmc.address` after inheritance, with its placeholders. */
+export function writtenBmcAddress(
+  node: Pick<ClusterNode, "ip" | "groups" | "settings">,
+  directory: Pick<Directory, "lineage">,
+): string | undefined {
+  return effectiveSettings(node, directory).bmc?.address;
+}
+
+/** Returns true if a written address gives each node its own device. Several nodes may share another one, such as a PDU's. */
+export function isOwnBmcAddress(written: string | undefined): boolean {
+  return /\{(?:name|ip4)\}/.test(written ?? "");
+}
+
 /** Returns the address that DHCP gives a node's BMC. `bmc.mac` and an IPv4 `bmc.address` must be set on the node, not on a group. */
 export function bmcReservation({
   settings,

@@ -261,3 +261,16 @@ test("an HTTP service is added, edited and removed", async (t) => {
   await admin.post("/actions/remove-service/apply", hiddenFields(removal));
   assert.equal(core.directory.service("web"), undefined);
 });
+
+test("an edit that changes a BMC's address needs its check box", async (t) => {
+  const { logIn, core, run } = await serveDashboard(t);
+  await run("set-group", "compute", "--setting", "bmc.address=10.16.1.{ip4}", "--setting", "boot=local");
+  await run("add-group", "rack2", "--setting", "bmc.address=10.16.2.{ip4}");
+  const admin = await logIn();
+  const plan = await planEdit(admin, "set-node", { range: "n1" }, { groups: "rack2" });
+  assert.match(plan.text, /bmc.address would change[^]*name="bmcMoved"/);
+  await admin.post("/actions/set-node/apply", hiddenFields(plan));
+  assert.deepEqual(core.directory.byName("n1")?.groups, ["compute"]);
+  await admin.post("/actions/set-node/apply", { ...hiddenFields(plan), bmcMoved: "on" });
+  assert.deepEqual(core.directory.byName("n1")?.groups, ["rack2"]);
+});

@@ -52,6 +52,7 @@ async function scene(t: TestContext, account: Account, findResponder: FindRespon
   const clock = { ...systemClock, nowMs: () => nowMs };
   const setups = new BmcSetups({ ...core, memberAddresses: () => [], findResponder }, clock);
   return {
+    core,
     mock,
     run,
     tasks,
@@ -120,4 +121,22 @@ test("a BMC that stays unreachable after its setup points to the cable and the c
   const { steps, mock } = await scene(t, { RoleId: "Administrator" });
   mock.server.close();
   assert.match(await steps(4), /^failed .*; nothing responds at 127.0.0.1; check .* bmc.channel$/);
+});
+
+test("power commands use the former address until the node has confirmed the new one", async (t) => {
+  const { core, steps, run, set } = await scene(t, { RoleId: "Administrator" });
+  const address = () => core.powerTargets.bmcOf(core.directory.byName("n1")).address;
+  await run("set-node", "n1", "--ip", "10.9.0.9");
+  await set("address=127.0.{ip3}.1");
+  assert.equal(await steps(1), "ready");
+  await run("set-node", "n1", "--ip", "10.9.1.9");
+  assert.match(await run("power", "status", "n1"), /^n1 +o(n|ff)$/m);
+  await assert.rejects(set("configure=false"), /127.0.0.1 -> 127.0.1.1/);
+
+  const refusing = t.mock.method(core.tasks, "run", async () => ({ error: "the BMC is busy" }));
+  assert.equal(await steps(1), "failed the BMC is busy");
+  assert.equal(address(), "127.0.0.1");
+  refusing.mock.restore();
+  await steps(1);
+  assert.equal(address(), "127.0.1.1");
 });

@@ -272,17 +272,6 @@ test("a restarted head knows what its nodes run with", async (t) => {
   assert.deepEqual([name, ip], ["n1", first]);
 });
 
-test("a change of the name or address warns if the BMC's address follows it", async (t) => {
-  const { run } = await rack(t);
-  const warnings = async (...words: string[]): Promise<string> =>
-    String(JSON.parse(await run("set-node", ...words, "--json")).warnings ?? "");
-  assert.equal(await warnings("n1", "--setting", "bmc.address=10.16.1.{ip4}"), "");
-  assert.equal(await warnings("n1", "--rename", "a1"), "");
-  assert.match(await warnings("a1", "--ip", other), /^a1: bmc.address changes too/);
-  await run("set-node", "n2", "--setting", "bmc.address={name}.bmc.example");
-  assert.match(await warnings("n2", "--rename", "a2"), /^a2: bmc.address changes too/);
-});
-
 test("a new node avoids an address that a machine without an agent or a node has leased", async (t) => {
   const { run, write, core, dhcp, lookUp, record } = await rack(t);
   const lease = (number: number, ip: string) => dhcp.send(renew({ mac: macOf(number) }, ip));
@@ -295,8 +284,11 @@ test("a new node avoids an address that a machine without an agent or a node has
   const file = (await run("export")).replace(/^nodes:\n/m, `$&  n5: { macs: [${macOf(5)}] }\n`);
   await run("apply", write("cluster.yaml", file), "--yes");
   assert.deepEqual(lookUp("n4", "n5"), ["10.9.0.5", "10.9.0.6"]);
-  const { warnings } = JSON.parse(await run("set-node", "n4", "--ip", first, "--json", "--dry-run"));
-  assert.match(warnings.join(), /^n4: another machine still has a lease/);
+  await assert.rejects(
+    run("set-node", "n4", "--ip", first),
+    /n4: another machine still has a lease/,
+  );
+  await run("set-node", "n4", "--ip", first, "--force", "--dry-run");
 
   // The address is free for its own machine, once that has moved on, and after a shutdown.
   await run("add-node", "n1", "--mac", macOf(1));
