@@ -56,7 +56,7 @@ export function createInventory(deps: Deps): Inventory {
       newFitErrors({ directory, catalog, defaultImage, tracker }, nodes, proposed),
     fileErrors: async (nodes, proposed, warn) => {
       for (const warning of fileWarnings(nodeFiles, nodes, proposed)) warn(warning);
-      const conflicts = await newImageConflicts({ directory, catalog, defaultImage }, nodes, proposed);
+      const conflicts = newImageConflicts({ directory, catalog, defaultImage }, nodes, proposed);
       return [...conflicts, ...(await programChecks.errors(nodes, proposed, warn))];
     },
     storedFileErrors: () => programChecks.storedErrors(),

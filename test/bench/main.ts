@@ -27,6 +27,7 @@ import { mpmakeSuite } from "./mpmake-suite.ts";
 import { ganeshaBuildSuite, nfsBuildSuite } from "./nfs-build-suite.ts";
 import { ganeshaObjectsSuite, nfsObjectsSuite } from "./nfs-objects-suite.ts";
 import { nfsSuite } from "./nfs-suite.ts";
+import { pausesSuite } from "./pauses-suite.ts";
 import { placementSuite } from "./placement-suite.ts";
 import { ours, type Row, type Suite } from "./report.ts";
 import { checkRequirements, nfsLoadSuites } from "./requirements.ts";
@@ -59,6 +60,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   "site-storm": siteStormSuite,
   tls: tlsSuite,
   scale: scaleSuite,
+  pauses: pausesSuite,
   import: importSuite,
   image: imageSuite,
   gossip: gossipSuite,

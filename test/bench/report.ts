@@ -13,6 +13,7 @@ export const suites = [
   "site-storm",
   "tls",
   "scale",
+  "pauses",
   "import",
   "image",
   "gossip",

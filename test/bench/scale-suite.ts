@@ -1,7 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { measureAdminDelay } from "./admin-delay.ts";
 import { measureClusterFile } from "./cluster-file.ts";
 import { firstNodeMac, type Head, nodeRange, prepareHead } from "./head.ts";
 import { writeHistory } from "./history.ts";
@@ -58,11 +57,6 @@ export async function scaleSuite(bench: Bench): Promise<Row[]> {
     await measureTemplatedPlan(bench, measurements, rounds);
   } catch (error) {
     measurements.fail(ours, error, "2,000 nodes with 20 templates");
-  }
-  try {
-    await measureAdminDelay(bench, measurements);
-  } catch (error) {
-    measurements.fail(ours, error, "admin requests");
   }
   return measurements.rows("scale");
 }

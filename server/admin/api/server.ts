@@ -3,7 +3,6 @@ import { withoutIdleLimit } from "../../netboot/http/idle-limit.ts";
 import { errorHandler } from "../../netboot/http/error-handler.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
-import { pacer } from "../../base/lib/steps.ts";
 import { type Caller, requireRole } from "../../state/model/access.ts";
 import { eachWithoutQuotations, errorWithoutQuotations, withoutQuotations } from "../use-cases/redaction.ts";
 import type { UseCases } from "../use-cases/use-cases.ts";
@@ -118,10 +117,8 @@ async function handle(
 
   switch (route.kind) {
     case "json": {
-      const pause = pacer();
       const run = () => route.handler(fields, context);
       const value = await whileAllowed(route.slow === true ? withoutIdleLimit(response, run) : run());
-      await whileAllowed(pause());
       // A token can expire up to a second before the head announces it.
       if (transport.kind === "tcp" && route.mayEndCaller !== true) transport.identify(request);
       return sendJson(response, withoutQuotations(value, caller));

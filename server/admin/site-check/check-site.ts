@@ -75,7 +75,7 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
   const tooLarge = sizeErrors(description);
   report(tooLarge, placed);
   if (tooLarge.length > 0) return result;
-  const { target, errors } = planTarget(withKnownTimeZones(description, result.notChecked), view);
+  const { target, errors } = await planTarget(withKnownTimeZones(description, result.notChecked), view);
   const { directory } = target;
   const concernsAssumedNetwork = ({ path: [, name = ""], message }: ValidationError): boolean => {
     const node = directory.byName(name);

@@ -1,5 +1,4 @@
 import { AppError } from "../../base/lib/errors.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
 import { diffGroup, diffNode } from "../../state/inventory/diff.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { changedFiles } from "../../state/model/file-diffs.ts";
@@ -39,9 +38,8 @@ export async function filesOfChange(
     groups: pairs(own.groups, later.groups, (name) => directory.group(name)).map(({ before, after }) =>
       diffGroup(before, after, secret),
     ),
-    nodes: await mapInSlices(
-      pairs(own.nodes, later.nodes, (id) => stored.get(id)),
-      ({ before, after }) => diffNode(before, after, secret),
+    nodes: pairs(own.nodes, later.nodes, (id) => stored.get(id)).map(({ before, after }) =>
+      diffNode(before, after, secret),
     ),
     siteFiles: pairs(own.siteFiles, later.siteFiles, (path) => files.get(path)).map(
       ({ key: path, ...versions }) => {

@@ -1,7 +1,6 @@
 import { existsSync } from "node:fs";
 import { foldNames } from "../../../common/fold-names.ts";
 import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Config } from "../../state/config/config.ts";
 import { contentError } from "../../state/inventory/file/source-content.ts";
 import type { Target } from "../../state/inventory/target.ts";
@@ -155,7 +154,7 @@ export class SitePlanner {
         ? await checkSlurmSite({ cluster, catalog }, proposed, ofSlurm)
         : undefined;
     const nodes = files.size === 0 ? [] : proposed.nodes();
-    const images = await mapInSlices(nodes, (node) => inherited("image", node, proposed, config).value);
+    const images = nodes.map((node) => inherited("image", node, proposed, config).value);
     const builds = isSound("image") ? await pendingBuilds(this.#deps, files, new Set(images)) : [];
     const items = new Set(paths.map(itemOf));
     // A problem of an unchanged definition must not block other changes.
@@ -171,12 +170,12 @@ export class SitePlanner {
   }
 
   /** Adds the changed files and the remaining steps to a plan. */
-  async complete(
+  complete(
     answer: PlanResponse,
     target: Target,
     { changes, overridden }: Proposal,
     review: SiteReview,
-  ): Promise<PlanResponse> {
+  ): PlanResponse {
     const directories = changes.length === 0 ? [] : [this.#deps.directory, target.directory];
     const uses = templateUses(directories, target.secret.union(new Set(answer.privateFiles)));
     const warnings = [...(answer.warnings ?? []), ...review.warnings];

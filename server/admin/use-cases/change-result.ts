@@ -1,3 +1,4 @@
+import { pollSockets } from "../../base/lib/steps.ts";
 import { type Change, noChange } from "../../state/inventory/change.ts";
 import { allFiles, isEmptyDiff } from "../../state/inventory/diff.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
@@ -33,6 +34,7 @@ export async function describeAndCommit(
 ): Promise<Omit<ChangeResult, "changed" | "unchanged" | "failed">> {
   const hazards = [...(await inventory.hazards(change)), ...known];
   refuseHazards(hazards, consent);
+  await pollSockets();
   const differences = differencesOf(change, allFiles);
   const changes = [...differences.groups, ...differences.nodes, ...(differences.services ?? [])];
   const hasEffect = !changes.every(isEmptyDiff);

@@ -24,7 +24,7 @@ import { sizeErrors } from "../../state/inventory/validate/size.ts";
 import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { ineffectiveFiles } from "../../state/inventory/validate/ineffective-files.ts";
 import { AppError, formatError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices, pollSockets } from "../../base/lib/steps.ts";
 import { type Caller, hasRole } from "../../state/model/access.ts";
 import { refuseHazards } from "../../state/model/hazards.ts";
 import { planLines } from "../../state/model/plan-text.ts";
@@ -249,7 +249,7 @@ export class ClusterUseCases {
     const tooLarge = sizeErrors(description, view.directory);
     if (tooLarge.length > 0) await checkInventory(tooLarge);
     const { target, errors } = await this.#inventory.withFreeAddresses(
-      async () => planTarget({ ...description, siteFiles: proposal.files }, view),
+      () => planTarget({ ...description, siteFiles: proposal.files }, view),
       ({ target: { added, chosenAddresses }, errors }) =>
         errors.length > 0 ? [] : added.flatMap(({ name, ip }) => (chosenAddresses.has(name) ? ip : [])),
     );
@@ -274,6 +274,7 @@ export class ClusterUseCases {
       );
     const check = (found: readonly ValidationError[]): Promise<void> =>
       checkTogether(checkInventory(found), review.errors);
+    await pollSockets();
     const answer = planResponse(target, view.directory, { hash, isUp });
     Object.assign(answer, secretChanges(target, view.directory, description.isFormer === true));
     const touched = touchedNodes(target, answer);
@@ -298,7 +299,7 @@ export class ClusterUseCases {
     if (privateFiles.size > 0) answer.privateFiles = [...privateFiles];
     await this.#inventory.checkServers(target);
     const shown = withLiveUpdates(answer);
-    const plan = { target, proposal, answer: await this.#site.complete(shown, target, proposal, review) };
+    const plan = { target, proposal, answer: this.#site.complete(shown, target, proposal, review) };
     // Ports, certificates and hazards can change without a change to the inventory, so they are checked again.
     // Which files are skipped or overridden depends on the head and on the request.
     this.#cached =

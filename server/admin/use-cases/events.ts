@@ -1,4 +1,4 @@
-import { mapInSlices, pacer } from "../../base/lib/steps.ts";
+import { pacer } from "../../base/lib/steps.ts";
 import type { EventResponse } from "../../state/model/responses/events.ts";
 import type { RecordedEvent } from "../../state/model/boot-record.ts";
 import type { Directory } from "../../state/model/directory.ts";
@@ -25,7 +25,7 @@ export class EventUseCases {
     const nodeIds = this.#nodeIds(range);
     await tracker.flush();
     const events = await bootStore.newestEvents(limit, nodeIds, before);
-    return mapInSlices(events, (recorded) => eventResponse(recorded, directory));
+    return events.map((recorded) => eventResponse(recorded, directory));
   }
 
   /** Yields the stored events after a sequence number, oldest first. @throws AppError if the range is invalid */

@@ -123,7 +123,7 @@ export class GroupUseCases {
   /** Validates a change that takes a group's name out of the inventory, and returns its warnings. */
   async #checkReplacement(change: Change, view: InventoryView, rejected: string): Promise<string[]> {
     const { directory } = view;
-    const proposed = await this.#inventory.proposed(change);
+    const proposed = this.#inventory.proposed(change);
     const errors = new ErrorList();
     // The values of a renamed group are valid as they are, even if a new group could not have them.
     if (change.renamesGroup !== true)
@@ -154,7 +154,7 @@ export class GroupUseCases {
     author: Author,
   ): Promise<ChangeResult> {
     const { dryRun = false } = request;
-    const after = await editGroup(before, request, view);
+    const after = editGroup(before, request, view);
     // Releases have reported every other request as a change, even if the group already had its values.
     const isListEdit = listEdits.some((field) => request[field] !== undefined);
     const isUnchanged = isListEdit && isEmptyDiff(diffGroup(before, after, allFiles));
@@ -164,7 +164,7 @@ export class GroupUseCases {
       ...ineffectiveFiles({ groups: [after], nodes: [] }),
       ...fileWarnings,
       ...removalWarnings(request, [{ before, after }], view.directory),
-      ...(await bondWarningsOf(after, view)),
+      ...bondWarningsOf(after, view),
     ];
     const result = await describeAndCommit(this.#deps, change, {
       directory: view.directory,
@@ -179,7 +179,7 @@ export class GroupUseCases {
 }
 
 /** Returns the warnings about the bonds of a changed group's nodes. The change need not be stored. */
-async function bondWarningsOf(changed: Group, { directory, site }: InventoryView): Promise<string[]> {
+function bondWarningsOf(changed: Group, { directory, site }: InventoryView): string[] {
   const lineage = lineagesOf((name) => (name === changed.name ? changed : directory.group(name)));
   const members = directory
     .nodes()

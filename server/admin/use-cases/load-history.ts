@@ -1,6 +1,5 @@
 import type { Load } from "../../../common/contract.ts";
 import type { ClockStep } from "../../base/lib/clock.ts";
-import { inBatches, pollSockets } from "../../base/lib/steps.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 
 export type LoadSample = { atMs: number; cpuBusy: number; load: number; memoryAvailableBytes: number };
@@ -23,23 +22,16 @@ export class LoadHistory {
   }
 
   /** Adds a sample. `loadOf` returns undefined for a node that is not up. */
-  async record(
-    atMs: number,
-    nodes: readonly ClusterNode[],
-    loadOf: (node: ClusterNode) => Load | undefined,
-  ): Promise<void> {
+  record(atMs: number, nodes: readonly ClusterNode[], loadOf: (node: ClusterNode) => Load | undefined): void {
     const lastId = nodes.reduce((largest, { id }) => Math.max(largest, id), 0);
     const values = new Float32Array(3 * (lastId + 1)).fill(Number.NaN);
     let [busy, count] = [0, 0];
-    for (const batch of inBatches(nodes, 1000)) {
-      for (const node of batch) {
-        const load = loadOf(node);
-        if (load === undefined) continue;
-        values.set([load.cpuBusy, load.average[0], load.memoryAvailableBytes], 3 * node.id);
-        busy += load.cpuBusy;
-        count += 1;
-      }
-      await pollSockets();
+    for (const node of nodes) {
+      const load = loadOf(node);
+      if (load === undefined) continue;
+      values.set([load.cpuBusy, load.average[0], load.memoryAvailableBytes], 3 * node.id);
+      busy += load.cpuBusy;
+      count += 1;
     }
     // Frames from the future are dropped too: the clock was set back.
     this.#frames = this.#frames.filter((frame) => frame.atMs > atMs - keptMs && frame.atMs < atMs);

@@ -8,7 +8,6 @@ import { identityWarnings, machineWarnings } from "../../state/inventory/machine
 import { planNewNodes } from "../../state/inventory/new-nodes.ts";
 import { laneWarnings } from "../../state/inventory/port-ranges.ts";
 import { AppError } from "../../base/lib/errors.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
 import type {
   AddNodesRequest,
   RemoveNodesRequest,
@@ -43,7 +42,7 @@ export class NodeUseCases {
     return this.#inventory.exclusive(async (view) => {
       const added = await this.#planWithFreeAddresses(request, view);
       const validationWarnings = await this.#inventory.validate({ added });
-      const warnings = await newNodeWarnings(request, added, view, validationWarnings);
+      const warnings = newNodeWarnings(request, added, view, validationWarnings);
       const options = { directory: view.directory, dryRun, author, warnings, consent: request };
       const result = await describeAndCommit(this.#deps, { ...noChange, added }, options);
       return { ...result, changed: added.map(({ name }) => name), unchanged: [], failed: [] };
@@ -68,7 +67,7 @@ export class NodeUseCases {
           hint: "provision help set-node",
           reason: { code: "nothing-to-set" },
         });
-      const edits = await mapInSlices(await editNodes(nodes, request, view), (update) => ({
+      const edits = editNodes(nodes, request, view).map((update) => ({
         ...update,
         diff: diffNode(update.before, update.after, allFiles),
       }));
@@ -121,19 +120,19 @@ export class NodeUseCases {
 }
 
 /** Returns all warnings about new nodes, in the order in which they are printed. */
-async function newNodeWarnings(
+function newNodeWarnings(
   request: AddNodesRequest,
   added: readonly NewNode[],
   view: InventoryView,
   validationWarnings: readonly string[],
-): Promise<string[]> {
+): string[] {
   return [
     ...ineffectiveFiles({ groups: [], nodes: added }),
     ...validationWarnings,
     ...identityWarnings({ added }, view),
     ...copyWarnings(request, view.directory),
     ...laneWarnings(added.map((after) => ({ after }))),
-    ...bondWarnings(await mapInSlices(added, asNode), view.directory, view.site),
+    ...bondWarnings(added.map(asNode), view.directory, view.site),
   ];
 }
 

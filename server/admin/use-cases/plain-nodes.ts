@@ -1,4 +1,3 @@
-import { inSlices, mapInSteps } from "../../base/lib/steps.ts";
 import { cachedFind, hasTlsInitrd, referenceOf } from "../../state/model/image.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { PlainNodeResponse } from "../../state/model/responses/plain-nodes.ts";
@@ -30,11 +29,9 @@ export async function listPlainNodes({
     if (runsPlain(node)) return { reason: "running" };
     return effectiveSettings(node, directory).allowPlainBoot === true ? { reason: "setting" } : undefined;
   };
-  const found = await inSlices(
-    mapInSteps(directory.nodes(), (node) => {
-      const cause = causeOf(node);
-      return cause && { name: node.name, ...cause, refused: exchanges.plainTextRefusal(node) !== undefined };
-    }),
-  );
+  const found = directory.nodes().map((node) => {
+    const cause = causeOf(node);
+    return cause && { name: node.name, ...cause, refused: exchanges.plainTextRefusal(node) !== undefined };
+  });
   return found.filter((each) => each !== undefined);
 }

@@ -71,9 +71,7 @@ export class RackUseCases {
   /** Starts to sample the load. */
   readonly start = async (): Promise<void> => {
     const sample = (): void => {
-      void this.#history.record(systemClock.nowMs(), this.#deps.directory.nodes(), (node) =>
-        this.#loadOf(node),
-      );
+      this.#history.record(systemClock.nowMs(), this.#deps.directory.nodes(), (node) => this.#loadOf(node));
       this.#timer = setTimeout(sample, this.#history.intervalMs);
     };
     this.#timer = setTimeout(sample, this.#history.intervalMs);

@@ -1,6 +1,5 @@
 import { parseMac } from "../../base/lib/mac.ts";
 import { reconcile } from "../../base/lib/reconcile.ts";
-import { inBatches, pollSockets } from "../../base/lib/steps.ts";
 import { referenceOf } from "../../state/model/image.ts";
 import { currentTag } from "../../state/model/image-reference.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
@@ -28,9 +27,6 @@ export type SelectorSource = {
   /** The beginning of that error, for a source without `words`. */
   missing?: string;
 };
-
-/** The hardware of this many nodes is read before the event loop polls its sockets again. */
-const hardwareBatchSize = 500;
 
 /**
  * Returns the sources by name. Every caller can use all of them, so a source must have only facts that a viewer may read:
@@ -142,11 +138,7 @@ function addressesOf({ directory, runningNodes }: UseCaseDeps): ValuesOf {
 
 /** A node is found by the serial number in the inventory, and by the one that it has reported. */
 async function serialsOf({ directory, tracker }: UseCaseDeps): Promise<ValuesOf> {
-  const reported = new Map<number, string | undefined>();
-  for (const nodes of inBatches(directory.nodes(), hardwareBatchSize)) {
-    for (const [id, { serial = "" }] of await tracker.hardwareOf(nodes.map((node) => node.id)))
-      reported.set(id, readSerial(serial).value);
-    await pollSockets();
-  }
-  return ({ id, serial }) => [serial, reported.get(id)].filter((each) => each !== undefined);
+  const hardware = await tracker.hardwareOf(directory.nodes().map(({ id }) => id));
+  return ({ id, serial }) =>
+    [serial, readSerial(hardware.get(id)?.serial ?? "").value].filter((each) => each !== undefined);
 }

@@ -1,13 +1,11 @@
-import { pollSockets } from "../../base/lib/steps.ts";
 import type { NodeUpdates } from "../../state/model/node-updates.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
 type Deps = Pick<UseCaseDeps, "directory" | "bootPlans" | "liveUpdates">;
 
-/** Nodes that one call of `advance` checks, and that it checks between two polls of the sockets. */
+/** Nodes that one call of `advance` checks. */
 const nodesPerCall = 100;
-const nodesPerPoll = 10;
 
 /** A node is briefly behind after every change. It counts as behind only after this long. */
 const behindAfterMs = 15_000;
@@ -38,10 +36,9 @@ export class UpdateSurvey {
     const planOf = bootPlans.planner();
     this.#isBusy = true;
     try {
-      for (const [index, node] of all.slice(from, this.#next).entries()) {
+      for (const node of all.slice(from, this.#next)) {
         const plan = liveUpdates.tracks(node) ? planOf(node) : undefined;
         this.#store(node, plan && (await liveUpdates.stateOf(node, plan)));
-        if (index % nodesPerPoll === 0) await pollSockets();
       }
     } finally {
       this.#isBusy = false;

@@ -1,6 +1,5 @@
 import type { Hardware } from "../../../common/contract.ts";
 import type { ValidationError } from "../../base/lib/errors.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { cachedFind, type ImageCatalog } from "../../state/model/image.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
@@ -40,7 +39,7 @@ export async function newFitErrors(
     const message = image && rootError(image, settings, hardware.get(node.id));
     return message === undefined ? partitions : [...partitions, { path: ["root"], message }];
   };
-  const errors = await mapInSlices(nodes, (node) => {
+  const errors = nodes.map((node) => {
     const found = errorsOf(node, proposed);
     const stored = directory.byId(node.id);
     const known = found.length > 0 && stored ? errorsOf(stored, directory) : [];

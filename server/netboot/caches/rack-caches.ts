@@ -185,7 +185,7 @@ export class RackCaches {
         if (works !== true) watched.comparisons.clear();
         else if (before !== true || performance.now() - surveyedMs >= this.#timing.surveyMs) {
           surveyedMs = performance.now();
-          await this.#survey(watched);
+          this.#survey(watched);
         }
       },
     );
@@ -208,7 +208,7 @@ export class RackCaches {
   }
 
   /** Compares the versions that the cache's nodes would boot, so that the cache is ready before they do. It forgets other versions. */
-  async #survey(watched: Watched): Promise<void> {
+  #survey(watched: Watched): void {
     const planOf = this.#deps.planner();
     const images = new Map<string, Files>();
     for (const node of this.#deps.nodes()) {

@@ -9,7 +9,6 @@ import { type Accounts, noAccounts } from "../../../common/accounts.ts";
 import type { Config } from "../../state/config/config.ts";
 import { errnoOf, messageOf, orUndefined } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
-import { pollSockets } from "../../base/lib/steps.ts";
 import { fileVersion } from "../../base/os/file-version.ts";
 import { replaceWithAsync } from "../../base/os/files.ts";
 import { every, type Loop } from "../../base/os/every.ts";
@@ -205,11 +204,8 @@ export class HeadAccounts {
     service.dueMs = Math.max(startedMs + this.#pollMs, performance.now() + restMs);
     this.#setError(name, service, typeof result === "string" ? result : undefined);
     if (typeof result === "string") return;
-    // With thousands of users, these steps together would delay DHCP.
-    await pollSockets();
     const json = JSON.stringify(result);
     if (json === service.json) return;
-    await pollSockets();
     Object.assign(service, { accounts: result, json });
     this.#select();
     void this.#serially(() => this.#saveCache());
@@ -282,7 +278,6 @@ export class HeadAccounts {
   }
 
   async #saveCache(): Promise<void> {
-    await pollSockets();
     const rows = [...this.#services].flatMap(([name, { accounts }]): CacheRow[] =>
       accounts ? [[name, accounts, name === "sss" ? this.#denied.removed() : []]] : [],
     );

@@ -1,5 +1,4 @@
 import type { UserGroup } from "../../../common/accounts.ts";
-import { pacer } from "../../base/lib/steps.ts";
 import type { Database, HeadUser, NssService } from "./nss.ts";
 import { type AccountRule, type AccountSource, isWanted, withAliases } from "./select.ts";
 
@@ -30,10 +29,7 @@ export async function readService(
   previous: ServiceAccounts,
   query: AccountQuery,
 ): Promise<ServiceAccounts> {
-  // Each stage takes milliseconds with thousands of users, and a lookup of no names does not yield to the event loop.
-  const pause = pacer();
   const listing = await service.list();
-  await pause();
   const listedUsers = new Set([...previous.listed.passwd, ...namesOf(listing.users)]);
   const listedGroups = new Set([...previous.listed.group, ...namesOf(listing.groups)]);
 
@@ -47,7 +43,6 @@ export async function readService(
   const members = [...query.members, ...selected.flatMap((group) => group.members)];
   const askedUsers = missing([...listedUsers, ...extraUsers, ...members], listing.users);
   const namedUsers = await service.users(askedUsers);
-  await pause();
   const known = distinct([...listing.users, ...namedUsers.values()]);
   const unlisted = await unlistedMembers(service, selected, { known, previous: previous.users, ...query });
   const found = [...known, ...unlisted];
@@ -61,7 +56,6 @@ export async function readService(
     spellings: namedUsers,
   });
 
-  await pause();
   await confirmRemoval(service, "passwd", missing(namesOf(previous.users), found), askedUsers);
   await confirmRemoval(service, "group", missing(namesOf(previous.groups), groups), askedGroups);
   if (found.length === 0 && previous.users.length >= massRemoval)

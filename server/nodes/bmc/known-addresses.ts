@@ -1,4 +1,3 @@
-import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Config } from "../../state/config/config.ts";
 import { saidAddresses } from "../../state/inventory/validate/addresses.ts";
 import type { Directory } from "../../state/model/directory.ts";
@@ -12,11 +11,11 @@ export type OwnerOf = (address: string, node: ClusterNode) => string | undefined
 type Owner = { name: string; bmcOf?: ClusterNode };
 
 /** Collects the addresses that the configuration and the inventory name. A probe would miss the devices that are switched off. */
-export async function knownAddresses(
+export function knownAddresses(
   { address: head, management, networks, switches }: Config,
   directory: Directory,
   memberAddresses: readonly string[],
-): Promise<OwnerOf> {
+): OwnerOf {
   const owners = new Map<string, Owner[]>();
   const add = (address: string | undefined, owner: Owner): void => {
     if (address === undefined) return;
@@ -33,10 +32,10 @@ export async function knownAddresses(
     for (const address of dns) add(address, { name: "a DNS server" });
     add(cache?.address, { name: "a rack cache" });
   }
-  await mapInSlices(directory.nodes(), (node) => {
+  for (const node of directory.nodes()) {
     for (const { ip } of [node, ...saidAddresses(effectiveSettings(node, directory))])
       add(ip, { name: `the node ${node.name}` });
     add(bmcOf(node, directory).address, { name: `the BMC of ${node.name}`, bmcOf: node });
-  });
+  }
   return (address, { id }) => owners.get(address)?.find((owner) => owner.bmcOf?.id !== id)?.name;
 }

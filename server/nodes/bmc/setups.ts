@@ -1,9 +1,7 @@
-import pLimit from "p-limit";
 import { bmcAccountName } from "../../../common/tasks.ts";
 import { type Clock, monotonicClock } from "../../base/lib/clock.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import { reconcile } from "../../base/lib/reconcile.ts";
-import { mapInSlices, pacer } from "../../base/lib/steps.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { Directory } from "../../state/model/directory.ts";
@@ -78,10 +76,9 @@ export class BmcSetups {
   readonly #clock: Clock;
   readonly #jobs = new Map<number, Job>();
   readonly #running = new Set<Promise<void>>();
-  readonly #oneAtATime = pLimit(1);
   readonly #followInventory = reconcile({
     inputs: () => [this.#deps.directory.revision(), this.#deps.memberAddresses().join()],
-    run: () => this.#oneAtATime(() => this.#planAll()),
+    run: () => this.#planAll(),
   });
 
   constructor(deps: BmcSetupsDeps, clock: Clock = monotonicClock) {
@@ -92,9 +89,7 @@ export class BmcSetups {
   /** Starts the steps that are due. It does not wait for them. */
   async advance(signal: AbortSignal): Promise<void> {
     await this.refresh();
-    const pace = pacer();
     for (const job of this.#jobs.values()) {
-      await pace();
       const isDue = job.running === undefined && job.progress.dueMs <= this.#clock.nowMs();
       if (!isDue || !(this.#mayApply(job) || this.#mayLogIn(job))) continue;
       const running = this.#step(job, signal).finally(() => {
@@ -112,8 +107,8 @@ export class BmcSetups {
 
   /** Reads the settings and the machines that have changed. */
   async refresh(): Promise<void> {
-    await this.#followInventory();
-    const boots = await mapInSlices(this.#jobs.values(), (job) => ({ job, boot: this.#bootOf(job.node) }));
+    this.#followInventory();
+    const boots = [...this.#jobs.values()].map((job) => ({ job, boot: this.#bootOf(job.node) }));
     const changed = boots.filter(({ job, boot }) => job.machine?.boot !== boot);
     if (changed.length === 0) return;
     const hardware = await this.#deps.tracker.hardwareOf(changed.map(({ job }) => job.node.id));
@@ -166,26 +161,26 @@ export class BmcSetups {
       : { state: "waiting", detail: refusal };
   }
 
-  async #planAll(): Promise<void> {
+  #planAll(): void {
     const { config, directory, bmcAccounts, memberAddresses } = this.#deps;
-    const wanted = await mapInSlices(directory.nodes(), (node) => {
+    const wanted = directory.nodes().flatMap((node) => {
       const bmc = bmcOf(node, directory);
-      if (bmcRefusal(config.isolation, bmc, node.ip) !== undefined) return undefined;
+      if (bmcRefusal(config.isolation, bmc, node.ip) !== undefined) return [];
       // If the setting is removed during a change of the password, the head must still find out which one the BMC has.
       const { password, pending } = bmcAccounts.of(node);
       const isChanging = password !== undefined && pending !== undefined;
-      return bmc.configure === true || isChanging ? { node, bmc } : undefined;
-    }).then((entries) => entries.filter((entry) => entry !== undefined));
+      return bmc.configure === true || isChanging ? { node, bmc } : [];
+    });
     const ownerOf: OwnerOf =
-      wanted.length === 0 ? () => undefined : await knownAddresses(config, directory, memberAddresses());
-    await mapInSlices(wanted, ({ node, bmc }) => {
+      wanted.length === 0 ? () => undefined : knownAddresses(config, directory, memberAddresses());
+    for (const { node, bmc } of wanted) {
       const plan = bmc.configure === true ? planBmc(bmc, config, (ip) => ownerOf(ip, node)) : "off";
       // A corrected login or MAC address lets a failed setup try again, but does not repeat a finished one.
       const inputs = JSON.stringify([plan, bmc.mac, bmc.user, bmc.password]);
       const job = this.#jobs.get(node.id) ?? { node, plan, inputs, progress: freshProgress() };
       if (inputs !== job.inputs) job.progress = freshProgress();
       this.#jobs.set(node.id, Object.assign(job, { node, plan, inputs }));
-    });
+    }
     const ids = new Set(wanted.map(({ node }) => node.id));
     for (const id of this.#jobs.keys()) if (!ids.has(id)) this.#jobs.delete(id);
   }

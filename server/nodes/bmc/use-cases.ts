@@ -1,7 +1,6 @@
 import { bmcAccountName } from "../../../common/tasks.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
 import { unlessAborted } from "../../base/os/timers.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { Directory } from "../../state/model/directory.ts";
@@ -48,7 +47,7 @@ export class BmcUseCases {
     const { directory, bmcSetups } = this.#deps;
     const nodes = nodesOfRange(range, directory);
     await bmcSetups.refresh();
-    return await mapInSlices(nodes, (node) => bmcSetups.stateOf(node));
+    return nodes.map((node) => bmcSetups.stateOf(node));
   }
 
   /** Requests another setup with a new password. It does not wait for the nodes. */

@@ -1,7 +1,6 @@
 import type { Directory } from "../../state/model/directory.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ChangeResponse } from "../../state/model/responses/changes.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
 import type { NodeNics } from "../nics/node-nics.ts";
 import type { HealthDrains } from "./drains.ts";
 import type { NodeChecks } from "./node-checks.ts";
@@ -20,7 +19,7 @@ export class HealthUseCases {
   /** Makes the hardware that each node reported last the expected one. @throws AppError if the range is invalid */
   async acceptHardware({ range, dryRun = false }: Request): Promise<ChangeResponse> {
     const { directory, nodeChecks, healthDrains, nodeNics } = this.#deps;
-    const all = await mapInSlices(nodesOfRange(range, directory), (node) => ({
+    const all = nodesOfRange(range, directory).map((node) => ({
       node,
       changes: [...nodeChecks.changesOf(node), ...nodeNics.changesOf(node)],
     }));

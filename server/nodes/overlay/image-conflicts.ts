@@ -1,7 +1,6 @@
 import { lstatSync, type Stats } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { orUndefined, type ValidationError } from "../../base/lib/errors.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { cachedFind, type ImageCatalog } from "../../state/model/image.ts";
 import { inherited } from "../../state/model/inherited.ts";
@@ -17,11 +16,11 @@ type Deps = { directory: Directory; catalog: Pick<ImageCatalog, "find">; default
  * Returns an error for each entry of `files` that a boot could not install over the node's image. A conflict that a node has already
  * is left out, so that it blocks no other change.
  */
-export async function newImageConflicts(
+export function newImageConflicts(
   { directory, catalog, defaultImage }: Deps,
   nodes: readonly ClusterNode[],
   proposed: Directory,
-): Promise<ValidationError[]> {
+): ValidationError[] {
   const find = cachedFind(catalog);
   const byImage = new Map<string, Map<string, string | undefined>>();
   const conflictsOf = (node: ClusterNode, inventory: Directory): { file: string; message: string }[] => {
@@ -36,7 +35,7 @@ export async function newImageConflicts(
       return message === undefined ? [] : { file, message };
     });
   };
-  const errors = await mapInSlices(nodes, (node) => {
+  const errors = nodes.map((node) => {
     const found = conflictsOf(node, proposed);
     const stored = directory.byId(node.id);
     const existing = found.length > 0 && stored ? conflictsOf(stored, directory) : [];

@@ -37,7 +37,7 @@ export class TrialRenderings {
     this.#timeZones = timeZones;
   }
 
-  /** Renders the nodes of a proposed inventory, and returns each error once, with all nodes that have it. Packets are answered meanwhile. */
+  /** Renders the nodes of a proposed inventory, and returns each error once, with all nodes that have it. */
   async errors(nodes: readonly ClusterNode[], directory: Directory): Promise<readonly ValidationError[]> {
     const sampled = this.#inputs.siteTemplates(directory)?.sampled();
     /** The errors of the current node's templates. Finding the files that they belong to then renders nothing again. */

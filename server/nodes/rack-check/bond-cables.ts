@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
 import type { BondToTest, CablesTask, TaskResult } from "../../../common/tasks.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
@@ -23,7 +22,7 @@ export async function checkBondCables(
   results: Results,
   signal: AbortSignal,
 ): Promise<void> {
-  const all = await mapInSlices(nodes, (node) => ({
+  const all = nodes.map((node) => ({
     node,
     bonds: bondsOf(effectiveSettings(node, directory)),
   }));

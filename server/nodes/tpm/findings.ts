@@ -26,13 +26,13 @@ export const identityFindings: FeatureFindings<Deps> = {
 };
 
 /** Reports the machines that were refused as the node, and a TPM that the node could not use. */
-async function explain({ node, phase, events, nowMs }: LastBoot, deps: Deps): Promise<Facts> {
+function explain({ node, phase, events, nowMs }: LastBoot, deps: Deps): Facts {
   const { identities, directory } = deps;
   const { tpmError } = identities.of(node);
   const refused = identities
     .refusalsOf(node)
     .filter(({ isOpen, atMs }) => isOpen || nowMs - atMs < shownForMs);
-  const sharers = await identities.sharersOf(node, directory.nodes());
+  const sharers = identities.sharersOf(node, directory.nodes());
   const findings = refused.map(
     ({ atMs, address, refusal }) =>
       `the head refused the node's secrets ${formatRoundedDuration(Math.max(0, nowMs - atMs))} ago: the machine at ${address} ${refusalText(refusal)}`,

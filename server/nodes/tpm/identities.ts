@@ -2,7 +2,6 @@ import { timingSafeEqual } from "node:crypto";
 import pLimit from "p-limit";
 import type { Clock, ClockStep } from "../../base/lib/clock.ts";
 import { AppError, DecodeError } from "../../base/lib/errors.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
 import type { AccessRefusal } from "../../state/model/boot-event.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import {
@@ -99,10 +98,10 @@ export class Identities {
   }
 
   /** Returns the names of the other nodes that accept this node's TPM, as clones of one virtual machine do. */
-  async sharersOf(node: ClusterNode, nodes: readonly ClusterNode[]): Promise<string[]> {
+  sharersOf(node: ClusterNode, nodes: readonly ClusterNode[]): string[] {
     const own = expectedTpm(this.rulesOf(node));
     if (own === undefined) return [];
-    const names = await mapInSlices(nodes, (other) =>
+    const names = nodes.map((other) =>
       other.id !== node.id && expectedTpm(this.rulesOf(other)) === own ? [other.name] : [],
     );
     return names.flat();

@@ -1,5 +1,4 @@
 import { AppError } from "../../base/lib/errors.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
@@ -36,7 +35,7 @@ export class IdentityUseCases {
     const message = fingerprintError(request, nodes.length);
     if (message !== undefined)
       throw new AppError("invalid", "invalid request", { errors: [{ path: ["fingerprint"], message }] });
-    const results = await mapInSlices(nodes, (node) => ({ node, ...this.#outcomeFor(node, request) }));
+    const results = nodes.map((node) => ({ node, ...this.#outcomeFor(node, request) }));
     const changed = results.filter((each) => each.kind === "changed");
     if (!dryRun && changed.length > 0)
       await this.#deps.identities.enrol(changed.map((each) => [each.node, each.fingerprint]));
@@ -53,7 +52,7 @@ export class IdentityUseCases {
 
   async summary(): Promise<IdentitySummary> {
     const { directory, identities } = this.#deps;
-    const rows = await mapInSlices(directory.nodes(), (node) => {
+    const rows = directory.nodes().map((node) => {
       const [latest] = identities.refusalsOf(node);
       const isRefused = latest?.isOpen === true && latest.refusal.kind !== "unapproved";
       return { name: node.name, isRefused, ...identities.of(node) };

@@ -1,6 +1,5 @@
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber, isHostOf } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
 import { networkOf } from "../model/network.ts";
 import type { InventoryView, Site } from "./change.ts";
 
@@ -30,7 +29,7 @@ export class AddressProbes {
   /** Probes those of the addresses that were not probed before, and returns the ones at which a device replies. */
   async probe(ips: readonly Ipv4[]): Promise<Ipv4[]> {
     if (this.#probe === undefined) return [];
-    const fresh = (await mapInSlices(ips, (ip) => (this.#probed.has(ip) ? [] : ip))).flat();
+    const fresh = ips.filter((ip) => !this.#probed.has(ip));
     if (fresh.length === 0) return [];
     for (const ip of fresh) this.#probed.add(ip);
     const found = await this.#probe(fresh);

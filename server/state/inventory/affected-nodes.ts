@@ -1,4 +1,3 @@
-import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -6,16 +5,16 @@ import { asNode, type Change } from "./change.ts";
 import { updatedSiteFiles, updatedTemplates } from "./site-file-change.ts";
 
 /** Returns the added and the updated nodes as they would be stored. */
-export async function changedNodes({ added = [], updated = [] }: Partial<Change>): Promise<ClusterNode[]> {
-  return [...(await mapInSlices(added, asNode)), ...updated.map(({ after }) => after)];
+export function changedNodes({ added = [], updated = [] }: Partial<Change>): ClusterNode[] {
+  return [...added.map(asNode), ...updated.map(({ after }) => after)];
 }
 
 /** Returns the other nodes that a change affects, because they inherit from a changed group or use a changed template. */
-export async function inheritingNodes(
+export function inheritingNodes(
   { updated = [], savedGroups = [], siteFiles = [] }: Partial<Change>,
   stored: Directory,
   proposed: Directory,
-): Promise<ClusterNode[]> {
+): ClusterNode[] {
   if (savedGroups.length + siteFiles.length === 0) return [];
   const updatedNodes = new Set(updated.map(({ before }) => before));
   const changedGroups = new Set(savedGroups.map(({ after }) => after.name));

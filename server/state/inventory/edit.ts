@@ -25,11 +25,11 @@ import { below, ErrorList, type Report } from "./validate/report.ts";
 import { allGroup, allIsImplied } from "../model/lineage.ts";
 
 /** Applies a request to these nodes, and returns all of them, changed or not. @throws AppError("invalid") with all errors */
-export async function editNodes(
+export function editNodes(
   nodes: readonly ClusterNode[],
   request: UpdateNodesRequest,
   view: InventoryView,
-): Promise<NodeUpdate[]> {
+): NodeUpdate[] {
   const errors = new ErrorList();
   const { report } = errors;
   const fields = expandPerNodeFields(request, nodes.length, report);
@@ -62,7 +62,7 @@ export async function editNodes(
     };
     return { before, after: withNodeArguments(after, request, view) };
   });
-  await validateEdit({ updated }, view, errors);
+  validateEdit({ updated }, view, errors);
   errors.throwIfAny(rejection.updateNodes(request.range));
   return updated;
 }
@@ -91,11 +91,7 @@ function newNames(text: string, count: number, report: Report): readonly string[
 }
 
 /** Applies a request to a group. `before` is undefined for a new group. @throws AppError("invalid") with all errors */
-export async function editGroup(
-  before: Group | undefined,
-  request: GroupRequest,
-  view: InventoryView,
-): Promise<Group> {
+export function editGroup(before: Group | undefined, request: GroupRequest, view: InventoryView): Group {
   const errors = new ErrorList();
   validateGroupNames({ ...request, groups: [] }, view, errors.report);
   const groups = editedGroups(before?.groups ?? [], request, view.directory);
@@ -106,7 +102,7 @@ export async function editGroup(
   };
   const after = withGroupArguments(edited, request, view);
   rejectCountedAddresses(after.settings, errors.report);
-  await validateEdit({ savedGroups: [{ before, after }] }, view, errors);
+  validateEdit({ savedGroups: [{ before, after }] }, view, errors);
   errors.throwIfAny(rejection.group(request.name));
   return after;
 }
@@ -120,11 +116,7 @@ const editedLists: ReadonlyMap<string, string> = new Map([
  * Validates a change against the whole inventory, and adds its errors to the list.
  * An invalid value that the request gives to all its nodes is not repeated for each of them.
  */
-export async function validateEdit(
-  change: Partial<Change>,
-  view: InventoryView,
-  errors: ErrorList,
-): Promise<void> {
+export function validateEdit(change: Partial<Change>, view: InventoryView, errors: ErrorList): void {
   const reported = new Set(errors.list().map(({ path: [field = ""] }) => editedLists.get(field) ?? field));
   const repeated = new Set(["image", "kernelArguments", "groups"].filter((field) => reported.has(field)));
   for (const { path, message, reason } of validateChange({ ...noChange, ...change }, view))

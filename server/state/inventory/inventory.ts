@@ -1,7 +1,7 @@
 import pLimit from "p-limit";
+import { pollSockets } from "../../base/lib/steps.ts";
 import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import { rejection, similarityKey } from "../model/inventory-errors.ts";
@@ -68,7 +68,7 @@ export type InventoryDeps = {
   /** Returns the errors that the programs of the nodes' present images find in the stored files. */
   storedFileErrors?: () => Promise<readonly ValidationError[]>;
   /** Rejects if a server of the head could not run with a proposed inventory, which `proposed` builds on demand. */
-  checkServers?: (proposed: () => Promise<Directory>) => Promise<void>;
+  checkServers?: (proposed: () => Directory) => Promise<void>;
 };
 
 /**
@@ -194,6 +194,7 @@ export class Inventory {
 
   /** Runs the checks of a planned change that need rendering, images or the network. Returns the warnings. @throws AppError */
   async validate(change: Partial<Change>): Promise<string[]> {
+    await pollSockets();
     await this.checkTemplates(change);
     const warnings = await this.#checkFit(change);
     await this.checkServers(change);
@@ -206,14 +207,14 @@ export class Inventory {
    */
   async checkTemplates(change: Partial<Change>): Promise<void> {
     const { directory } = this.#deps;
-    const nodes = await changedNodes(change);
+    const nodes = changedNodes(change);
     const groups = (change.savedGroups ?? []).map(({ after }) => after);
     const needsRendering = [directory.groups(), groups, nodes, directory.nodes()].some((owners) =>
       owners.some(({ settings }) => usesHeadFiles(settings)),
     );
     if (!needsRendering) return;
 
-    const proposed = await this.proposed(change);
+    const proposed = this.proposed(change);
     const changedIds = new Set(nodes.map(({ id }) => id));
     const changedGroups = new Set(groups.map(({ name }) => name));
     const isChanged = (node: ClusterNode): boolean =>
@@ -262,10 +263,7 @@ export class Inventory {
     for (const warning of heldAddresses(change, this.#deps.view())) warn(warning);
     await this.#probes.probe(readdressed(change).map(({ ip }) => ip));
     const proposed = withGroupsAndSiteFiles(directory, change);
-    const affected = [
-      ...(await changedNodes(change)),
-      ...(await inheritingNodes(change, directory, proposed)),
-    ];
+    const affected = [...changedNodes(change), ...inheritingNodes(change, directory, proposed)];
     const spaceErrors = await this.#spaceErrors(affected, proposed);
     const fileErrors = await this.#fileErrors(change, affected, proposed, warn);
     return [...spaceErrors, ...fileErrors];
@@ -296,7 +294,7 @@ export class Inventory {
     const fileSets = new Set(nodes.map((node) => effectiveSettings(node, proposed).files));
     const hasTemplates = [...fileSets].some((files = {}) => usesHeadFiles({ files }));
     // A template can read the other nodes too, so it needs the whole proposed inventory.
-    const directory = hasTemplates ? await this.proposed(change) : proposed;
+    const directory = hasTemplates ? this.proposed(change) : proposed;
     return (await this.#deps.fileErrors?.(nodes, directory, warn)) ?? [];
   }
 
@@ -306,10 +304,10 @@ export class Inventory {
   }
 
   /** Returns the nodes and groups as they would be after a change. */
-  async proposed(partial: Partial<Change>): Promise<Directory> {
+  proposed(partial: Partial<Change>): Directory {
     const { directory } = this.#deps;
     const { removed, savedGroups, removedGroups } = { ...noChange, ...partial };
-    const nodes = await changedNodes(partial);
+    const nodes = changedNodes(partial);
     const ids = new Set([...nodes, ...removed].map(({ id }) => id));
     const proposed = new LiveDirectory();
     proposed.applySiteFiles(updatedSiteFiles(directory.siteFiles(), partial.siteFiles ?? []));
@@ -327,7 +325,8 @@ export class Inventory {
     const stored = storeFields(change);
 
     await rememberBmcs(change, this.#deps.view());
-    const record = await this.#historyRecord(change, number, lines, author);
+    await pollSockets();
+    const record = this.#historyRecord(change, number, lines, author);
     const removals = await this.#prepareRemovals(change.removed);
     // A machine that was removed earlier gets its records back when it is added again.
     const returns = await removedMachines.returnsOf(change.added);
@@ -352,13 +351,8 @@ export class Inventory {
   }
 
   /** Returns the writes that add a change to the history, with the former state that a rollback needs. */
-  async #historyRecord(
-    change: Change,
-    number: number,
-    lines: readonly string[],
-    author: Author,
-  ): Promise<HistoryWrites> {
-    return await this.#deps.history.writesOf({
+  #historyRecord(change: Change, number: number, lines: readonly string[], author: Author): HistoryWrites {
+    return this.#deps.history.writesOf({
       ...author,
       number,
       atMs: this.#deps.view().nowMs,
@@ -373,7 +367,7 @@ export class Inventory {
   async #prepareRemovals(removed: readonly ClusterNode[]): Promise<Removal[]> {
     const { records } = this.#deps;
     if (removed.length > 0) await records?.flush();
-    return await mapInSlices(removed, (node) => ({
+    return removed.map((node) => ({
       node,
       wasUp: this.isUp(node),
       lastBoot: records?.lastBootOf(node),

@@ -2,7 +2,7 @@ import { AppError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import type { Mac } from "../../base/lib/mac.ts";
-import { mapInSlices, pacer } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import type { AddNodesRequest } from "../model/change-requests.ts";
 import type { Directory } from "../model/directory.ts";
 import { bracketedRange } from "../model/host-name.ts";
@@ -25,14 +25,11 @@ import { below, ErrorList, type Report } from "./validate/report.ts";
 
 /** Returns the nodes that a request would add, and stores nothing. @throws AppError("invalid") with all errors */
 export async function planNewNodes(request: AddNodesRequest, view: InventoryView): Promise<NewNode[]> {
-  const pause = pacer();
   const errors = new ErrorList();
   const { report } = errors;
 
   const names = expandRange(request.range, view.directory, report);
-  await pause();
   const perNode = expandPerNodeFields(request, names.length, report);
-  await pause();
   const discovered = discoveredMacs(request, names.length, view, below(report, ["fromDiscovered"]));
   const ips =
     request.ip === undefined
@@ -67,7 +64,7 @@ export async function planNewNodes(request: AddNodesRequest, view: InventoryView
     return withOwnMacs(node, original);
   });
 
-  if (ips !== undefined) await validateEdit({ added }, view, errors);
+  if (ips !== undefined) validateEdit({ added }, view, errors);
   errors.throwIfAny(rejection.addNodes(request.range));
   return added;
 }

@@ -1,3 +1,4 @@
+import { pollSockets } from "../../base/lib/steps.ts";
 import type { ValidationError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
@@ -35,10 +36,10 @@ export type Target = Change &
 type Match = { desired: DescribedNode; before: ClusterNode | undefined };
 
 /** Computes and validates the change that leads to a desired state. Does not modify the inventory. */
-export function planTarget(
+export async function planTarget(
   described: Description,
   view: InventoryView,
-): { target: Target; errors: readonly ValidationError[] } {
+): Promise<{ target: Target; errors: readonly ValidationError[] }> {
   const { directory } = view;
   const owners = [...described.groups, ...described.nodes, ...directory.groups(), ...directory.nodes()];
   const secret = hiddenPathsOf(owners);
@@ -84,6 +85,7 @@ export function planTarget(
     const { name = "", version } = parseReference(reference) ?? {};
     return (version === undefined && defined.has(name)) || view.hasImage(reference);
   };
+  await pollSockets();
   const found = validateChange(target, { ...view, hasImage }, target.directory, described.isFormer);
   for (const { desired, before } of matches) checkIdentity(desired, before, errors.report);
   const services = planServices(described, { stored: directory, proposed: target.directory }, errors.report);

@@ -99,7 +99,7 @@ export class HistoryStore {
     return row?.number ?? 0;
   }
 
-  async writesOf({
+  writesOf({
     number,
     atMs,
     user,
@@ -108,7 +108,7 @@ export class HistoryStore {
     lines,
     before,
     removedIds,
-  }: HistoryRecord): Promise<HistoryWrites> {
+  }: HistoryRecord): HistoryWrites {
     const former = new Packer();
     const text = beforeText(packBefore(before, former));
     const linesJson = JSON.stringify(lines);

@@ -1,6 +1,5 @@
 import { namesOf } from "../../../common/fold-names.ts";
 import { systemClock } from "../../base/lib/clock.ts";
-import { pacer, mapInSlices } from "../../base/lib/steps.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { HealthDrains } from "../../nodes/health/drains.ts";
 import type { NextBoots } from "../../nodes/overlay/next-boots.ts";
@@ -60,9 +59,7 @@ export class JobRuleUseCases {
   async change({ range, change, dryRun = false }: JobRulesRequest, by: string): Promise<ChangeResponse> {
     const { directory, tracker, jobRules } = this.#deps;
     checkChange(change);
-    const pause = pacer();
     const selected = nodesOfRange(range, directory);
-    await pause();
     // An order for a node that is away would lie in wait for it.
     const { nodes = [], away = [] } = Object.groupBy(selected, (node) => {
       const isOrdered = jobRules.of(node.id).rebooting !== undefined;
@@ -75,7 +72,6 @@ export class JobRuleUseCases {
     if (change.kind === "reboot") await this.#deps.nextBoots.requireBootable(selected);
     const said = { atMs: systemClock.nowMs(), by };
     const ids = nodes.map(({ id }) => id);
-    await pause();
     const leaves = change.kind === "drain" || change.kind === "reboot";
     const warnings = leaves ? outageWarnings(this.#deps.frontend.serviceNodes(), new Set(ids)) : [];
     if (change.kind === "reboot") warnings.push(...this.#deps.runningNodes.rebootWarnings([ids]));
@@ -83,7 +79,6 @@ export class JobRuleUseCases {
     const changed =
       change.kind === "undrain" ? ruled.union(await this.#endCrashDrains(nodes, dryRun)) : ruled;
     if (!dryRun) for (const node of nodes) if (changed.has(node.id)) tracker.forgetJobs(node);
-    await pause();
     const names = (wanted: boolean): string[] =>
       nodes.filter(({ id }) => changed.has(id) === wanted).map(({ name }) => name);
     const text = changeText(change);
@@ -106,7 +101,7 @@ export class JobRuleUseCases {
         const rest = reason === undefined ? "; power-cycle it instead" : `: ${reason}`;
         return { name: node.name, message: `is not up, so it cannot receive the reboot request${rest}` };
       }),
-      lines: [...(await mapInSlices(names(true), (name) => `${name}: ${text}`)), ...stillUnhealthy],
+      lines: [...names(true).map((name) => `${name}: ${text}`), ...stillUnhealthy],
       ...(warnings.length + stillHeld.length > 0 && { warnings: [...warnings, ...stillHeld] }),
     };
   }

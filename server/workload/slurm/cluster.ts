@@ -3,7 +3,6 @@ import pLimit from "p-limit";
 import type { Hardware } from "../../../common/contract.ts";
 import type { GpuReport } from "../../../common/gpus.ts";
 import type { Config } from "../../state/config/config.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { inherited } from "../../state/model/inherited.ts";
 import type { JobRules } from "../../state/model/job-rules.ts";
@@ -231,7 +230,7 @@ export class SlurmCluster {
     const hardware = await hardwareOf(members.map(({ id }) => id));
     const detectsGpus = describesGpus(site, this.#setup ?? {});
     const gpuNodes: GpuNode[] = [];
-    const nodes = await mapInSlices(members, (node): SlurmNode => {
+    const nodes = members.map((node): SlurmNode => {
       const { slurm: { parameters = [] } = {}, files, limits = {} } = effectiveSettings(node, directory);
       const described = {
         name: node.name,

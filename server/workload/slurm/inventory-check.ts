@@ -20,10 +20,10 @@ type Deps = { cluster: SlurmCluster; directory: Directory; catalog: ImageCatalog
  * inventory, so that an existing problem blocks no other change.
  * @throws AppError("conflict")
  */
-export async function checkSlurmInventory(deps: Deps, propose: () => Promise<Directory>): Promise<void> {
+export async function checkSlurmInventory(deps: Deps, propose: () => Directory): Promise<void> {
   const { cluster, directory } = deps;
   if (cluster.setup === undefined || cluster.isBeingDisabled) return;
-  const proposed = await propose();
+  const proposed = propose();
   const isBlockedIn = (node: ClusterNode | undefined, each: Directory): boolean =>
     node !== undefined &&
     blockedDirectory(node, each) !== undefined &&

@@ -1,4 +1,4 @@
-import { inBatches, mapInSlices } from "../../../base/lib/steps.ts";
+import { inBatches } from "../../../base/lib/steps.ts";
 import type { RackNode } from "../../use-cases/rack.ts";
 import { scaleTop, shareOf } from "../charts.ts";
 import { percentText } from "../text.ts";
@@ -48,10 +48,10 @@ const maxBars = 100;
 const maxLabels = 12;
 
 /** Returns the bar chart of all nodes for the metric with this name, or for the first one. */
-export async function loadBars(nodes: readonly RackNode[], metricName: string): Promise<object> {
+export function loadBars(nodes: readonly RackNode[], metricName: string): object {
   const metric = metrics.find(({ name }) => name === metricName) ?? cpu;
   const perBar = Math.max(1, Math.ceil(nodes.length / maxBars));
-  const columns = await mapInSlices(inBatches(nodes, perBar), (batch) => columnOf(batch, metric));
+  const columns = [...inBatches(nodes, perBar)].map((batch) => columnOf(batch, metric));
   const top = scaleTop(Math.max(0, ...columns.map(({ value }) => value)));
   const labelEvery = Math.ceil(columns.length / maxLabels);
   const height = (value: number): number => Math.round(100 * shareOf(value, top));

@@ -1,6 +1,5 @@
 import { AppError } from "../../../base/lib/errors.ts";
 import { clipped } from "../../../base/lib/limits.ts";
-import { pollSockets } from "../../../base/lib/steps.ts";
 import { rackStates } from "../../../state/problems/node-condition.ts";
 import type { RackNode } from "../../use-cases/rack.ts";
 import { filterNodes, inState, issuesOf } from "../node-filter.ts";
@@ -51,15 +50,14 @@ export const nodeListPage: Page = {
       sortLinks: Object.fromEntries(
         ["name", ...sortKeys.keys()].map((key) => [key, link({ sort: key === "name" ? "" : key })]),
       ),
-      ...listPage(await sorted(inState(matching, values), values("sort")), values, link),
+      ...listPage(sorted(inState(matching, values), values("sort")), values, link),
       discovered: await discovered(request, snapshot),
     };
-    await pollSockets();
     return { template: "nodes", title: "Nodes", data };
   },
 };
 
-async function sorted(nodes: readonly RackNode[], column: string): Promise<readonly RackNode[]> {
+function sorted(nodes: readonly RackNode[], column: string): readonly RackNode[] {
   const key = sortKeys.get(column);
   return key === undefined ? nodes : nodes.toSorted((a, b) => key(b) - key(a));
 }

@@ -1,7 +1,6 @@
 import { formatClockDuration } from "../../../../common/time.ts";
 import { clipped } from "../../../base/lib/limits.ts";
 import { parseMac } from "../../../base/lib/mac.ts";
-import { pollSockets } from "../../../base/lib/steps.ts";
 import { jobsWord } from "../../../state/model/job-rules.ts";
 import type { PowerResult } from "../../../state/model/responses/power.ts";
 import type { WhyResponse } from "../../../state/model/responses/boots.ts";
@@ -55,9 +54,7 @@ async function nodeView(why: WhyResponse, request: PageRequest): Promise<PageVie
   const condition = await useCases.rack.node(name);
   const queries = useCases.queries.for(caller);
   const node = await queries.node(name);
-  await pollSockets();
   const events = await useCases.events.recent(30, name);
-  await pollSockets();
   const memoryBytes = node.hardware?.memoryBytes ?? 0;
   const data = {
     name,
@@ -82,7 +79,6 @@ async function nodeView(why: WhyResponse, request: PageRequest): Promise<PageVie
     log: await nodeLog(name, request),
     settings: queries.originsOf(name).values.map(settingRow),
   };
-  await pollSockets();
   return { template: "node", title: name, data };
 }
 

@@ -1,4 +1,3 @@
-import { pollSockets } from "../../../base/lib/steps.ts";
 import { type RackState, rackStates } from "../../../state/problems/node-condition.ts";
 import type { EventResponse } from "../../../state/model/responses/events.ts";
 import type { RackNode } from "../../use-cases/rack.ts";
@@ -28,14 +27,13 @@ export const overviewPage: Page = {
       states: stateShares(nodes),
       totals,
       cpuChart: lineChart([...samples, ...current], { top: 1, intervalMs, nowMs }),
-      grid: await rackGrid(nodes),
+      grid: rackGrid(nodes),
       rollouts: rolloutCards(request, nowMs),
       attention: attention(snapshot, useCases.images.list()),
-      load: await loadBars(nodes, values("metric")),
+      load: loadBars(nodes, values("metric")),
       discovered: await discovered(request, snapshot),
       events: eventRows(latestPerMachine(await useCases.events.recent(60)).slice(-6), 120),
     };
-    await pollSockets();
     return { template: "overview", title: "Overview", data };
   },
 };

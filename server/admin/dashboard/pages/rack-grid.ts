@@ -1,9 +1,8 @@
 import { naturalOrder } from "../../../../common/natural-order.ts";
-import { inBatches, mapInSlices, pollSockets } from "../../../base/lib/steps.ts";
+import { inBatches } from "../../../base/lib/steps.ts";
 import { rackStates } from "../../../state/problems/node-condition.ts";
 import { bootSteps, type Phase, stepIndex } from "../../../state/model/phase.ts";
 import type { RackNode } from "../../use-cases/rack.ts";
-import { type Html, render } from "../templates.ts";
 import { pathWith, percentText } from "../text.ts";
 
 /** Up to this many nodes get a tile with their name. More get a square each. */
@@ -12,13 +11,11 @@ const maxTiles = 96;
 const maxSquares = 2500;
 /** With more groups than this, the grid is not divided by group. */
 const maxSections = 40;
-/** Squares that are rendered before the event loop polls its sockets again. */
-const squaresAtOnce = 200;
 
 type Section = { group: string; nodes: readonly RackNode[] };
 
 /** Returns the nodes as a grid, divided by the first group of each node. */
-export async function rackGrid(nodes: readonly RackNode[]): Promise<object> {
+export function rackGrid(nodes: readonly RackNode[]): object {
   const perSquare = Math.ceil(nodes.length / maxSquares);
   const groups = sectionsOf(nodes);
   const sections: object[] = [];
@@ -29,7 +26,7 @@ export async function rackGrid(nodes: readonly RackNode[]): Promise<object> {
       count: members.length,
       ...(nodes.length <= maxTiles
         ? { tiles: members.map(tileOf) }
-        : { squares: await squaresOf(members, perSquare) }),
+        : { squares: [...inBatches(members, perSquare)].map(squareOf) }),
     });
   }
   return { sections, perSquare: perSquare > 1 ? perSquare : 0, isLarge: nodes.length > 600 };
@@ -52,16 +49,6 @@ function tileOf({ name, state, label, usage }: RackNode): object {
   const share = usage?.load.cpuBusy;
   const figure = state === "up" && share !== undefined ? percentText(share) : "";
   return { name, state, label, word: label, figure, share: share ?? 0 };
-}
-
-async function squaresOf(nodes: readonly RackNode[], perSquare: number): Promise<Html[]> {
-  const parts: Html[] = [];
-  for (const batch of inBatches(nodes, perSquare * squaresAtOnce)) {
-    const squares = await mapInSlices(inBatches(batch, perSquare), squareOf);
-    parts.push(render("squares", { squares, isFirst: parts.length === 0 }).html);
-    await pollSockets();
-  }
-  return parts;
 }
 
 function squareOf(nodes: readonly RackNode[]): object {

@@ -193,7 +193,7 @@ test("the load history keeps an hour, omits times without reports, and samples a
   const history = new LoadHistory();
   const node = { id: 2, addedAtMs: 0 } as ClusterNode;
   for (const minute of [0, 10, 20, 65])
-    await history.record(minute * 60_000, [node], () => (minute === 20 ? undefined : load));
+    history.record(minute * 60_000, [node], () => (minute === 20 ? undefined : load));
   assert.deepEqual(
     history.of(node).map(({ atMs, cpuBusy }) => [atMs / 60_000, cpuBusy]),
     [
@@ -204,7 +204,7 @@ test("the load history keeps an hour, omits times without reports, and samples a
   assert.equal(history.of({ ...node, addedAtMs: 11 * 60_000 }).length, 1);
   assert.deepEqual(history.of({ ...node, id: 9 }), []);
   assert.equal(history.intervalMs, 10_000);
-  await history.record(66 * 60_000, [{ ...node, id: 100_000 }], () => load);
+  history.record(66 * 60_000, [{ ...node, id: 100_000 }], () => load);
   assert.ok((3_600_000 / history.intervalMs) * 1_200_000 <= 16 * 2 ** 20);
 });
 

@@ -111,7 +111,7 @@ test("a template past a limit is refused before it is used", async (t) => {
   assert.match(await refused(`{{#nodes}}${"x".repeat(400_000)}{{/nodes}}`), /limit of 64 MiB/);
 });
 
-test("a large inventory is stored, rendered, exported and rolled back in slices", async (t) => {
+test("a large inventory is stored, rendered, exported and rolled back", async (t) => {
   const { core, run, write } = await serveHead(t);
   write("t.hbs", "{{#each nodes}}{{@index}} {{name}} of {{../node.name}}{{#if @last}}.{{/if}}\n{{/each}}end");
   await run("add-group", "g", "--setting", "files./etc/t.template=t");

@@ -1,43 +1,15 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
-import { atOnce, inSlices, mapInSteps, type Steps } from "../../../../server/base/lib/steps.ts";
+import { test } from "node:test";
+import { mapInSlices } from "../../../../server/base/lib/steps.ts";
 
-function* squares(count: number): Steps<number> {
-  const made = yield* mapInSteps(Array(count).keys(), (value, at) => value * at);
-  return made.reduce((sum, value) => sum + value, 0);
-}
-
-describe("work in steps", () => {
-  it("comes to the same, at once and in slices", async () => {
-    assert.equal(atOnce(squares(5)), 30);
-    assert.equal(await inSlices(squares(5)), 30);
-    assert.equal(atOnce(squares(0)), 0);
+test("a long loop lets other work run between its items", async (t) => {
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
+  let turns = 0;
+  const seen = await mapInSlices(["a", "b", "c"], (item, at) => {
+    nowMs += 100;
+    setImmediate(() => (turns += 1));
+    return `${item}${at} after ${turns}`;
   });
-
-  it("lets others have their turns, however long it is", async () => {
-    let turns = 0;
-    let isDone = false;
-    const others = (): void => {
-      turns += 1;
-      if (!isDone) setImmediate(others);
-    };
-    setImmediate(others);
-    // A step of 5 ms is a slice of its own.
-    const busy = mapInSteps(Array(10).keys(), () => {
-      const untilMs = performance.now() + 5;
-      while (performance.now() < untilMs);
-    });
-    await inSlices(busy);
-    isDone = true;
-    assert.ok(turns >= 10, `${turns} turns`);
-  });
-
-  it("tells what goes wrong in a step", async () => {
-    const broken = (): Steps<unknown> =>
-      mapInSteps([1], () => {
-        throw new Error("in a step");
-      });
-    assert.throws(() => atOnce(broken()), /in a step/);
-    await assert.rejects(inSlices(broken()), /in a step/);
-  });
+  assert.deepEqual(seen, ["a0 after 0", "b1 after 1", "c2 after 2"]);
 });

@@ -15,7 +15,6 @@ import {
   servedClient,
   withEdns,
 } from "../../../support/network/dns-scene.ts";
-import { until } from "../../../support/general/until.ts";
 
 type Response = dnsPacket.DecodedPacket & { rcode: string };
 
@@ -97,7 +96,7 @@ test("a response repeats the ID and the question, and is authoritative", () => {
   assert.deepEqual(response.additionals, []);
 });
 
-test("answers follow the inventory", async () => {
+test("answers follow the inventory", () => {
   const scene = dnsScene();
   assert.match(lookUp(scene, reverse6("12"), "PTR"), /n002/);
   scene.directory.apply([dnsNode(1, "login", "10.0.1.21", ["fd77::21/64"])], [2]);
@@ -105,14 +104,6 @@ test("answers follow the inventory", async () => {
   assert.equal(lookUp(scene, reverse6("21"), "PTR"), "NOERROR login-lan0.cluster.lan");
   for (const name of ["n001.cluster.lan", "n002.cluster.lan", "11.1.0.10.in-addr.arpa", reverse6("12")])
     assert.match(lookUp(scene, name, "ANY"), /^NXDOMAIN/, name);
-
-  const many = Array.from({ length: 3000 }, (_, at) =>
-    dnsNode(10 + at, `m${at}`, `10.8.${at >> 8}.${at & 255}`, [`fd77::1:${at}/64`]),
-  );
-  scene.directory.apply(many);
-  await until("a large inventory is indexed", () =>
-    lookUp(scene, reverse6("12999"), "PTR").includes("m2999"),
-  );
 });
 
 test("an additional address has the name of its node and interface, both ways", () => {

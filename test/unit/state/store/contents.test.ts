@@ -64,7 +64,7 @@ async function replicated(t: TestContext, limits?: HistoryLimits) {
     commit: async (change: InventoryChange, before: Partial<Before>): Promise<number> => {
       const number = (await history.newest()) + 1;
       const about = { number, atMs: 0, user: "", command: "", summary: "", lines: [], removedIds: [] };
-      const record = await history.writesOf({ ...about, before: { nodes: [], groups: [], ...before } });
+      const record = history.writesOf({ ...about, before: { nodes: [], groups: [], ...before } });
       logBytes = 0;
       await store.apply({ ...change, record });
       return logBytes;

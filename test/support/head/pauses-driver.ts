@@ -1,21 +1,22 @@
-// Sends the heaviest admin requests to a head in this process, and measures how long each holds up the event loop, which also
-// answers DHCP. Usage: node admin-delay-driver.ts NODES. Prints one line of JSON (`AdminDelay`) for each request.
+// Sends the heaviest admin requests to a head in this process, and measures the longest pause of its event loop during each.
+// Usage: node pauses-driver.ts NODES. Prints one line of JSON (`Pause`) for each request.
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { finished } from "node:stream/promises";
-import { createApi } from "../../server/admin/api/server.ts";
-import { parseConfig } from "../../server/state/config/load.ts";
-import { openCore } from "../../server/wiring/core.ts";
-import { silentLog } from "../../server/base/lib/log.ts";
+import { stringify } from "yaml";
+import { createApi } from "../../../server/admin/api/server.ts";
+import { parseConfig } from "../../../server/state/config/load.ts";
+import { openCore } from "../../../server/wiring/core.ts";
+import { silentLog } from "../../../server/base/lib/log.ts";
 
 /** `delayMs` is the longest gap between timer ticks. `busyMs` is the most CPU time in one gap, which other processes do not inflate. */
-export type AdminDelay = { what: string; seconds: number; delayMs: number; busyMs: number };
+export type Pause = { what: string; seconds: number; delayMs: number; busyMs: number };
 
 const nodes = Number(process.argv[2]);
-const directory = mkdtempSync(join(tmpdir(), "admin-delay-"));
+const directory = mkdtempSync(join(tmpdir(), "pauses-"));
 const config = parseConfig(
   JSON.stringify({
     interface: "eth9",
@@ -53,7 +54,7 @@ async function measure(what: string, work: () => Promise<void>): Promise<void> {
     Math.round(busyMs),
   ];
   process.stdout.write(
-    `${JSON.stringify({ what, seconds, delayMs: delay, busyMs: busy } satisfies AdminDelay)}\n`,
+    `${JSON.stringify({ what, seconds, delayMs: delay, busyMs: busy } satisfies Pause)}\n`,
   );
 }
 
@@ -71,13 +72,29 @@ function send(what: string, route: string, body?: object): Promise<void> {
   });
 }
 
-/** Returns a cluster file with an entry for each node. The MAC addresses count down, so that an export cannot fold them. */
+/** Returns a cluster file in which each node has settings of its own. The MAC addresses count down, so that an export cannot fold them. */
 function clusterText(): string {
   const entries = Array.from({ length: nodes }, (_, index) => {
     const mac = (0x02_00_00_ff_ff_ff - index).toString(16).padStart(12, "0").match(/../g)?.join(":");
-    return `  n${index + 1}:\n    macs: ["${mac}"]\n    groups: [compute]\n`;
+    const host = `${index >> 7}.${(index & 127) + 1}`;
+    const settings = {
+      variables: { rack: `r${index >> 5}`, slot: String(index & 31) },
+      bmc: { address: `172.16.${host}` },
+      infiniband: { ib0: { addresses: [`172.17.${host}/16`] } },
+    };
+    return [`n${index + 1}`, { macs: [mac], groups: ["compute"], settings }] as const;
   });
-  return `version: 1\ngroups:\n  compute: {}\nnodes:\n${entries.join("")}`;
+  const compute = {
+    settings: {
+      files: { "/etc/peers": { template: "peers" }, "/etc/motd": { content: "Hello\n" } },
+      disks: { local: { size: "4GB", count: 1 } },
+      filesystems: { "/scratch": { on: { disk: "local" }, type: "ext4", size: "rest" } },
+    },
+  };
+  return stringify(
+    { version: 1, groups: { compute }, nodes: Object.fromEntries(entries) },
+    { aliasDuplicateObjects: false },
+  );
 }
 
 try {
@@ -95,29 +112,21 @@ try {
     macs: [{ start: "02:00:01:00:00:01" }],
     groups: ["compute"],
   });
+  await send("apply", "POST /api/v1/cluster/apply", { text: clusterText(), file: "cluster.yaml" });
   await send("set-node", "PATCH /api/v1/nodes", { range: "@compute", kernelArguments: ["quiet"] });
-  await send("set-group with a template", "PATCH /api/v1/groups/compute", {
-    settings: { files: { "/etc/peers": { template: "peers" } } },
-  });
+  await send("set-group", "PATCH /api/v1/groups/compute", { settings: { variables: { site: "a" } } });
   await send("render", "GET /api/v1/nodes/n1/render");
   await send("doctor", "GET /api/v1/check");
   await send("status", "GET /api/v1/status");
-  await send("list-nodes", "GET /api/v1/brief-nodes?all=true");
-  await send("events", "GET /api/v1/events?range=all");
+  await send("list-nodes", "GET /api/v1/nodes?all=true");
+  await send("metrics", "GET /metrics");
   await send("drain", "POST /api/v1/job-rules", { range, change: { kind: "drain", now: false } });
-  await send("job rules", "GET /api/v1/job-rules?all=true");
-  await send("plan and apply", "POST /api/v1/cluster/apply", { text: clusterText(), file: "cluster.yaml" });
   await send("export", "GET /api/v1/cluster");
+  await send("history", "GET /api/v1/history/2/files");
   await send("remove-node", `DELETE /api/v1/nodes?range=${range}`);
-  await send("rollback", "POST /api/v1/cluster/rollback", { to: 4 });
+  await send("rollback", "POST /api/v1/cluster/rollback", { to: 3 });
   server.close();
   await core.close();
-  const startedMs = performance.now();
-  const reopened = await openCore(config, { log: silentLog });
-  const seconds = Math.round((performance.now() - startedMs) / 100) / 10;
-  if (reopened.directory.nodes().length !== nodes) throw new Error("the rollback did not restore all nodes");
-  process.stderr.write(`opened ${nodes} nodes in ${seconds} s\n`);
-  await reopened.close();
 } finally {
   rmSync(directory, { recursive: true, force: true });
 }
