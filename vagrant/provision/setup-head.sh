@@ -56,16 +56,11 @@ install_package() {
   fi
   command -v provision >/dev/null ||
     fail "This box does not contain Provision. Run:" "" "    PROVISION_PACKAGE=provision_VERSION_amd64.deb vagrant up"
-  if dpkg --compare-versions "$(dpkg-query --show --showformat '${Version}' provision 2>/dev/null)" lt-nl 0.7; then
-    echo "Warning: the Provision in this box is older than 0.7.0, and acts on the real BMCs that the site names. Build the box again."
-  fi
 }
 
 # A unit of its own works whichever network manager the box uses.
 configure_network() {
   if is_applied address "$fixed_address"; then
-    # The unit that an earlier release has written fails if the boot was slow.
-    systemctl start provision-cluster-network.service
     return
   fi
   [ ! -e "$applied/address" ] ||
@@ -152,7 +147,7 @@ enable_slurm() {
 }
 
 configure_head() {
-  # The NTP server runs from an image. A box with only busybox, or from an earlier release, has none with chronyd.
+  # The NTP server runs from an image. A box with only busybox has none with chronyd.
   compgen -G '/var/lib/provision/images/*/*/rootfs/usr/sbin/chronyd' >/dev/null || config=${config/ntp: true/ntp: false}
   is_applied config "$config" && return
   echo "Configuring Provision on $interface ($address)..."
@@ -174,7 +169,8 @@ wait_for_head() {
   local deadline=$((SECONDS + 600))
   until [ -S /run/provision/api.sock ] && provision status >/dev/null 2>&1; do
     if [ $SECONDS -ge $deadline ] || systemctl --quiet is-failed provision.service; then
-      fail "Provision did not start:" "$(provision status 2>&1)" "$(journalctl --unit provision.service --lines 20 --no-pager --output cat)"
+      fail "Provision did not start:" "$(provision status 2>&1)" "$(journalctl --unit provision.service --lines 20 --no-pager --output cat)" \
+        "If it rejects a key of its configuration, the box is too old. Build the box again, or set PROVISION_PACKAGE."
     fi
     sleep 2
   done

@@ -11,7 +11,8 @@ import {
 import type { Session } from "./session.ts";
 import type { SystemRoot } from "./system-root.ts";
 
-// Release 0.1.0 installed itself with a shell script that kept no manifest and replaced no files.
+// This migrates an installation without a manifest, which the first release made with a shell script. Otherwise its files would count as
+// the administrator's: its commands would shadow those of the package, and an uninstall would leave its head enabled.
 
 const marker = "# Written by Provision's scripts/install.";
 

@@ -10,7 +10,7 @@ import { testClusterSchema } from "./test-keys.ts";
 /** The Vagrant set-up of every release writes this file before the head first starts. No backup contains it. */
 const vagrantMachineFile = "/var/lib/provision-vagrant/address";
 
-/** Returns the line that marks the configuration of a test head. It is a comment, because a box of an earlier release rejects new keys. */
+/** Returns the line that marks the configuration of a test head. */
 export function testMark(kind: TestKind): string {
   return `# provision-test-cluster: ${kind} (this line keeps the head away from production)\n`;
 }

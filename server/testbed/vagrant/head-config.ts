@@ -32,12 +32,10 @@ export function headConfig(
     kernelArguments: labKernelArguments(accelerator),
     // `vagrant ssh` logs in to a node as root.
     rootJobs: true,
-    // The box of release 0.6.0 rejects the newer value, and the VMs' firmware gives NICs no order of its own.
-    nicNumbering: "firmware",
     // NAT would let the nodes reach production.
     networkServices: { ...newHeadValues.networkServices, nat: false },
-    // A box older than 0.7.0 rejects this key.
-    ...(Object.keys(testCluster).length > 0 && { testCluster }),
+    // The key is written even if it is empty. A head that would act on the real BMCs of the site rejects it, and does not start.
+    testCluster,
   });
   return testMark("vagrant") + text;
 }

@@ -41,9 +41,6 @@ export function addVagrantMachines(vagrant: Command, context: CliContext): void 
     const { planMachines } = await import("./machine-plan.ts");
     const { readTestSite } = await import("./test-site.ts");
     const machines = planMachines(await readTestSite(file), run.options);
-    const { configForProject } = await import("../../../testbed/vagrant/earlier-projects.ts");
-    // The Vagrantfile runs this command in the project's directory.
-    machines.head.config = configForProject(machines.head.config, ".");
     if (run.options.json === true) return run.json(machines);
     for (const note of machines.notes) run.terminal.err(note);
     run.terminal.out(describe(machines, run.terminal));

@@ -137,7 +137,7 @@ describe("a site under Vagrant", () => {
     assert.equal(notes[0], "n001: a test cluster does not wait for /data from store:/data");
     const both = await planOf(site, "--nodes", "2");
     assert.deepEqual(both.notes, []);
-    assert.doesNotMatch(both.head.config, /^testCluster/m);
+    assert.match(both.head.config, /^testCluster: \{\}$/m);
   });
 
   it("keeps the Vagrantfile and the cluster file that --force replaces", async (context) => {
