@@ -97,7 +97,7 @@ async function withoutInterrupts<T>(work: Promise<T>): Promise<T> {
 
 function readText(path: string): string {
   try {
-    return decodeText(readFileSync(path), path, { exact: true });
+    return decodeText(readFileSync(path), path);
   } catch (error) {
     if (error instanceof AppError) throw error;
     throw new AppError("invalid", `cannot read ${path}: ${messageOf(error)}`, { cause: error });

@@ -55,7 +55,7 @@ export async function readRanges(
 
 /** Returns the words of a file, or of standard input for `-`. A `#` starts a comment, as for ClusterShell's `nodeset`. @throws AppError */
 export async function readWords(file: string): Promise<string[]> {
-  const text = decodeText(await readInputFile(file), inputName(file), { exact: true });
+  const text = decodeText(await readInputFile(file), inputName(file));
   return text.replaceAll(/(?:^|\s)#.*/gm, "").match(/(?:"[^"\n]*"|\S)+/g) ?? [];
 }
 

@@ -35,7 +35,7 @@ export async function readInputFile(file: string): Promise<Buffer> {
 
 /** Reads a cluster file named on the command line; `-` is standard input. @throws AppError */
 export async function readTextFile(file: string): Promise<string> {
-  const text = decodeText(await readInputFile(file), inputName(file), { exact: true });
+  const text = decodeText(await readInputFile(file), inputName(file));
   if (text.trim() === "") throw new AppError("invalid", `${inputName(file)} is empty`);
   return text;
 }

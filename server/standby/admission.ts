@@ -1,7 +1,7 @@
 // The active head's side of `provision head join`.
-import { readFileSync } from "node:fs";
 import { z } from "zod";
 import type { Config } from "../state/config/config.ts";
+import { readConfigText } from "../state/config/load.ts";
 import { AppError } from "../base/lib/errors.ts";
 import { formatSubnet, type Ipv4, isHostOf } from "../base/lib/ipv4.ts";
 import { toLabel } from "../state/model/host-name.ts";
@@ -70,7 +70,7 @@ export async function admit(
   const response: JoinResponse = {
     etcdVersion: await etcdVersion(),
     ...(role === "head"
-      ? { site: { configuration: readFileSync(file, "utf8"), imageBytes: await usedBytes(imageStore) } }
+      ? { site: { configuration: readConfigText(file), imageBytes: await usedBytes(imageStore) } }
       : {}),
   };
   if (!request.commit) return response;

@@ -1,5 +1,4 @@
 import { dirname, isAbsolute, join } from "node:path";
-import { decodeText } from "../../base/lib/decode-text.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import { changed, type ImportReport, lost, type Place, syntaxError } from "./report.ts";
 
@@ -16,7 +15,7 @@ export type Source = {
 export type FileSystem = {
   /** Returns the size of a regular file or the sorted names in a directory; undefined if the path is neither or is not readable. */
   inspect: (path: string) => number | readonly string[] | undefined;
-  read: (path: string) => Uint8Array;
+  read: (path: string) => string;
 };
 
 /** Each included file counts as at least this size, which also limits their number. */
@@ -103,10 +102,7 @@ export class Includes {
         `the total size of included files ${exceedsLimit(limits.inputFileBytes, "bytes")}`,
       );
     this.#included.add(path);
-    this.#within(
-      { name: path, path, text: decodeText(this.#files.read(path), path, { exact: false }) },
-      read,
-    );
+    this.#within({ name: path, path, text: this.#files.read(path) }, read);
   }
 
   #within(source: Source, read: (source: Source) => void): void {

@@ -1,4 +1,4 @@
-import { lstatSync, readFileSync } from "node:fs";
+import { lstatSync } from "node:fs";
 import { dirname, join, normalize, relative } from "node:path";
 import { mountPoints } from "../../base/os/mounts.ts";
 import { imageArea, storeArea } from "../../nodes/image/store-areas.ts";
@@ -22,7 +22,7 @@ import {
   surveyEntry,
 } from "../../base/os/ownership.ts";
 import { type OwnName, recordName } from "../../base/lib/own-names.ts";
-import { initializedMarker } from "../../state/config/load.ts";
+import { initializedMarker, readConfigText } from "../../state/config/load.ts";
 import { AppError, orUndefined } from "../../base/lib/errors.ts";
 import { parseConfigYaml } from "../../state/config/syntax.ts";
 import { isImageName } from "../../state/model/image-reference.ts";
@@ -173,7 +173,7 @@ function configuredPaths(
   configFile: string,
 ): typeof defaults & { siteDirectories: string[] } {
   if (!root.exists(root.canonical(configFile))) return { ...defaults, siteDirectories: [] };
-  const { value, errors } = parseConfigYaml(readFileSync(root.follow(configFile), "utf8"), configFile);
+  const { value, errors } = parseConfigYaml(readConfigText(root.follow(configFile)), configFile);
   const settings = new Map<string, unknown>(Object.entries(value ?? {}));
   const pathOf = (key: keyof typeof defaults): string => {
     const path = settings.get(key) ?? defaults[key];

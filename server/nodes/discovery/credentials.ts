@@ -42,7 +42,7 @@ export async function readCredentials(file: string): Promise<SnmpCredentials> {
   const bytes = await readFile(file).catch(unreadable);
   // The failsafe schema keeps a password such as 00123456 text.
   const value: unknown = orUndefined(() =>
-    parse(decodeText(bytes, file, { exact: true }), { schema: "failsafe", logLevel: "error" }),
+    parse(decodeText(bytes, file), { schema: "failsafe", logLevel: "error" }),
   );
   const isUser = typeof value === "object" && value !== null && "user" in value;
   const result = (isUser ? userSchema : communitySchema).safeParse(value);

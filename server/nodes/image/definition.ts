@@ -110,7 +110,7 @@ export const definitionSchema = fields.superRefine(({ name, dracut, kernelOf }, 
 export function readDefinitionText(directory: string): string {
   const file = path.join(directory, definitionFile);
   try {
-    return decodeText(readFileSync(file), file, { exact: true });
+    return decodeText(readFileSync(file), file);
   } catch (error) {
     if (error instanceof AppError) throw error;
     const missing = errnoOf(error) === "ENOENT" || errnoOf(error) === "ENOTDIR";

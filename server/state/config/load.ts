@@ -33,9 +33,14 @@ export function loadConfig(file: string): Config {
   return parseConfig(readConfigText(file), file);
 }
 
+/** Invalid bytes in a comment do not count, because they must not keep a head from starting or a backup from being restored. */
+export function decodeConfig(bytes: Uint8Array, file: string): string {
+  return decodeText(bytes, file, { fatal: /^[^#\n]*\uFFFD/m.test(Buffer.from(bytes).toString()) });
+}
+
 /** @throws AppError if the file is missing or is not text */
 export function readConfigText(file: string): string {
-  return decodeText(readConfigFile(file), file, { exact: true });
+  return decodeConfig(readConfigFile(file), file);
 }
 
 /**
@@ -47,7 +52,7 @@ export function loadUsableConfig(file: string): { config: Config; error?: AppErr
   // Used as it is if the encoding is the error.
   let text = bytes.toString();
   try {
-    text = decodeText(bytes, file, { exact: true });
+    text = decodeConfig(bytes, file);
     return { config: parseConfig(text, file) };
   } catch (error) {
     if (!(error instanceof AppError) || error.code !== "invalid") throw error;

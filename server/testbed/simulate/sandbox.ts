@@ -1,17 +1,9 @@
-import {
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { removeTreeSync } from "../../../common/remove-tree.ts";
 import { claim, hasRecord } from "../../base/os/ownership.ts";
 import type { Config } from "../../state/config/config.ts";
-import { parseConfig } from "../../state/config/load.ts";
+import { parseConfig, readConfigText } from "../../state/config/load.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { nodeImagePackage } from "../../state/model/arch.ts";
 import { imageNameOf } from "../../state/model/image-reference.ts";
@@ -139,7 +131,7 @@ async function prepareStore(
     copyFileSync(snapshot, path.join(stateDirectory, "provision.db"));
     rmSync(snapshot);
     await forgetTpms(path.join(stateDirectory, "provision.db"));
-    return { text: sandboxConfig(readFileSync(config.file, "utf8"), places), notes: [] };
+    return { text: sandboxConfig(readConfigText(config.file), places), notes: [] };
   }
   return inventedStore(config, store, directory, places);
 }
@@ -189,7 +181,7 @@ function inventedStore(
   }
   const sharedDirectory = path.join(directory, "shared");
   return {
-    text: inventedConfig(config === undefined ? undefined : readFileSync(config.file, "utf8"), {
+    text: inventedConfig(config === undefined ? undefined : readConfigText(config.file), {
       ...places,
       sharedDirectory,
       imageStore,

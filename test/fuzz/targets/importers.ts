@@ -74,7 +74,7 @@ export const importerTargets: readonly FuzzTarget[] = (Object.keys(formats) as F
   rooms: ["/server/admin/import/"],
   run: (bytes) => {
     try {
-      const text = decodeText(bytes, "input", { exact: false });
+      const text = decodeText(bytes, "input", { encoding: "windows-1252" });
       const { description } = importTexts(text, { format, others: { "/in/other": text } });
       const { errors } = readCluster(writeCluster(description, { secrets: true }), "cluster.yaml");
       assert.deepEqual(

@@ -25,7 +25,7 @@ export function importTexts(
   const sources = named.map(([name, text]) => ({ name, path: `/in/${name}`, text }));
   return importFiles(sources, {
     ...options,
-    files: { inspect, read: (path) => Buffer.from(others[path] ?? "") },
+    files: { inspect, read: (path) => others[path] ?? "" },
   });
 }
 

@@ -10,24 +10,32 @@ import { exceedsLimit, limits } from "../../../base/lib/limits.ts";
 import { usageError } from "../../output/errors.ts";
 import { inputName, readInputFile } from "../../text-file.ts";
 
-/** The files of this machine, for includes. Devices and pipes count as unreadable, because reading them might never end. */
-export const localFiles: FileSystem = {
-  inspect: (path) => {
-    try {
-      accessSync(path, constants.R_OK);
-      const stats = statSync(path);
-      return stats.isDirectory() ? readdirSync(path).sort() : stats.isFile() ? stats.size : undefined;
-    } catch {
-      return undefined;
-    }
-  },
-  read: (path) => readFileSync(path),
+/** Devices and pipes count as unreadable, because reading them might never end. */
+const inspect: FileSystem["inspect"] = (path) => {
+  try {
+    accessSync(path, constants.R_OK);
+    const stats = statSync(path);
+    return stats.isDirectory() ? readdirSync(path).sort() : stats.isFile() ? stats.size : undefined;
+  } catch {
+    return undefined;
+  }
 };
+
+function decode(bytes: Uint8Array, name: string, encoding: string | undefined): string {
+  const hint = "save it as UTF-8 or .xlsx, or name its encoding, as in --encoding windows-1252";
+  return decodeText(bytes, name, { encoding, hint });
+}
+
+/** Returns the files of this machine, for includes. */
+export function localFiles(encoding: string | undefined): FileSystem {
+  return { inspect, read: (path) => decode(readFileSync(path), path, encoding) };
+}
 
 /** Reads the files named on the command line. A directory stands for the files in it. @throws AppError */
 export async function readInputs(
   names: readonly string[],
   sheet: string | undefined,
+  encoding: string | undefined,
 ): Promise<(Source | Workbook)[]> {
   const inputs: (Source | Workbook)[] = [];
   let total = 0;
@@ -42,13 +50,13 @@ export async function readInputs(
     if (bytes.toString("latin1", 0, 4) === "PK\u0003\u0004") {
       const { readWorkbook } = await import("../../../admin/import/workbook.ts");
       inputs.push({ name, sheets: await readWorkbook(bytes, name, sheet) });
-    } else inputs.push({ name, path: resolve(file), text: decodeText(bytes, name, { exact: false }) });
+    } else inputs.push({ name, path: resolve(file), text: decode(bytes, name, encoding) });
   }
   if (sheet !== undefined && inputs.every((input) => "text" in input))
     throw usageError("--sheet", "none of the files is a workbook");
   const named = new Map(inputs.flatMap((input) => ("text" in input ? [[input.path, input] as const] : [])));
   for (const directory of names.filter((name) => mayBeInventory(name, named)))
-    for (const source of nestedInventories(directory, limits.inputFileBytes - total)) {
+    for (const source of nestedInventories(directory, limits.inputFileBytes - total, encoding)) {
       const known = named.get(source.path);
       if (known === undefined) {
         inputs.push(source);
@@ -76,16 +84,16 @@ const notInventory =
   /(?:^|\/)(?:group_vars|host_vars|vars_plugins)$|\.(?:orig|bak|swp|cfg|retry|py[co]|rpm|md|txt|rst)$/;
 
 /** Finds the Ansible inventories in the subdirectories of a directory. The import reports the files that are left as lost. */
-function nestedInventories(directory: string, mostBytes: number): Source[] {
+function nestedInventories(directory: string, mostBytes: number, encoding: string | undefined): Source[] {
   const visited = new Set([realpathSync(directory)]);
   let bytes = 0;
   const visit = (name: string): Source[] => {
-    const found = notInventory.test(name) || bytes > mostBytes ? undefined : localFiles.inspect(name);
+    const found = notInventory.test(name) || bytes > mostBytes ? undefined : inspect(name);
     if (found === undefined || visited.has(realpathSync(name))) return [];
     visited.add(realpathSync(name));
     if (typeof found === "object") return (entriesOf(name) ?? []).flatMap(visit);
     bytes += found;
-    const text = bytes > mostBytes ? "" : readTextOrEmpty(name);
+    const text = bytes > mostBytes ? "" : readTextOrEmpty(name, encoding);
     return detectFormat(text)?.format === "ansible"
       ? [{ name, path: resolve(name), text, inventories: [resolve(directory)] }]
       : [];
@@ -94,9 +102,9 @@ function nestedInventories(directory: string, mostBytes: number): Source[] {
 }
 
 /** Returns no text for a binary file. */
-function readTextOrEmpty(name: string): string {
+function readTextOrEmpty(name: string, encoding: string | undefined): string {
   try {
-    return decodeText(localFiles.read(name), name, { exact: false });
+    return localFiles(encoding).read(name);
   } catch (error) {
     if (error instanceof AppError) return "";
     throw error;
@@ -116,7 +124,7 @@ function filesIn(name: string): string[] {
 }
 
 function entriesOf(name: string): string[] | undefined {
-  const found = name === "-" ? undefined : localFiles.inspect(name);
+  const found = name === "-" ? undefined : inspect(name);
   if (typeof found !== "object") return undefined;
   return found
     .filter((each) => !isBackupName(each))
@@ -125,5 +133,5 @@ function entriesOf(name: string): string[] | undefined {
 }
 
 function isDirectory(path: string): boolean {
-  return typeof localFiles.inspect(path) === "object";
+  return typeof inspect(path) === "object";
 }

@@ -6,7 +6,7 @@ import {
   formats,
   type RowCondition,
 } from "../../../admin/import/formats.ts";
-import { AppError } from "../../../base/lib/errors.ts";
+import { AppError, orUndefined } from "../../../base/lib/errors.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { ask } from "../../prompt.ts";
 import type { CliContext, Run } from "../../run.ts";
@@ -80,6 +80,7 @@ type Options = {
   where?: readonly RowCondition[];
   secrets?: boolean;
   sheet?: string;
+  encoding?: string;
   names?: string;
   group?: string;
   output?: string;
@@ -114,6 +115,11 @@ export function addImport(program: Command, context: CliContext): void {
     )
     .option("--sheet <name>", "read only this sheet of a workbook (default: all visible sheets)")
     .option(
+      "--encoding <name>",
+      "encoding of text files without a byte order mark, such as windows-1252 (default: utf-8)",
+      knownEncoding,
+    )
+    .option(
       "--output <file>",
       "write the cluster file to this path; a hand-written or edited file there is kept as FILE.~N~",
     )
@@ -131,6 +137,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
     names,
     group,
     sheet,
+    encoding,
     output,
     strict = false,
     verbose = false,
@@ -141,7 +148,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   const { importFiles } = await import("../../../admin/import/import-files.ts");
   const { writeCluster } = await import("../../../state/inventory/file/write-cluster.ts");
   const { secretPathsOf } = await import("../../../state/model/settings/secret-files.ts");
-  const sources = await readInputs(files, sheet);
+  const sources = await readInputs(files, sheet, encoding);
   const target = output === undefined ? undefined : new ImportOutput(run, output, sources);
   const { withAnswers } = await import("./import-questions.ts");
   const canAsk = run.terminal.interactive && !json && !files.includes("-");
@@ -157,7 +164,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
         names,
         group,
         subdirectories: subdirectoriesOf(files),
-        files: target?.observing(localFiles) ?? localFiles,
+        files: target?.observing(localFiles(encoding)) ?? localFiles(encoding),
       }),
     );
   const imported = await withAnswers(convert, dialog);
@@ -204,6 +211,11 @@ function withSelectionHint<T>(convert: () => T): T {
       hint: "select the machines with --where HEADER=VALUE, or one sheet with --sheet",
     });
   }
+}
+
+function knownEncoding(name: string): string {
+  if (orUndefined(() => new TextDecoder(name)) !== undefined) return name;
+  throw new InvalidArgumentError("Expected a name such as windows-1252, iso-8859-2, shift_jis or utf-16le.");
 }
 
 function collectCondition(value: string, before: readonly RowCondition[] = []): readonly RowCondition[] {

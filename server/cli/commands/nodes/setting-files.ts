@@ -17,7 +17,7 @@ function withBmcSecret(setting: string, field: string): string {
       },
     );
   }
-  return `bmc.${field}=${decodeText(readContent(file), file, { exact: true }).replace(/\r?\n$/, "")}`;
+  return `bmc.${field}=${decodeText(readContent(file), file).replace(/\r?\n$/, "")}`;
 }
 
 /** Replaces `@FILE` in settings such as `files./etc/motd.content=@FILE` with the content of that file, and marks programs as executable. */

@@ -45,7 +45,7 @@ export function requireDirectory(location: string): void {
 
 function storedLogin({ origin }: URL, file: string | undefined): URL | undefined {
   if (file === undefined) return undefined;
-  const urls = decodeText(readSetting("credentialsFile", file), file, { exact: true })
+  const urls = decodeText(readSetting("credentialsFile", file), file)
     .split("\n")
     .flatMap((line, index) => {
       if (/^\s*(?:#|$)/.test(line)) return [];
