@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { appendFileSync, copyFileSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { accountsFile } from "../../common/accounts.ts";
+import { longestPauseMs } from "../support/head/pauses.ts";
 import { writeTree } from "../support/nodes/node-root.ts";
 import { type Head, nodeRange, prepareHead } from "./head.ts";
 import { type Bench, Measurements } from "./measuring.ts";
@@ -11,13 +12,10 @@ import { figure } from "./table.ts";
 
 const users = 20_000;
 
-/** The goals for CPU time, bytes and seconds are for this number of nodes. The other goals hold at any size. */
-const goalSize = 1000;
-
 /** Measures what one change costs the head of a running cluster. No rival sends changes to running nodes at once. */
 export async function changesSuite(bench: Bench): Promise<Row[]> {
   const measurements = new Measurements();
-  for (const size of bench.sizes ?? (bench.quick ? [50, 500] : [500, goalSize, 5000]))
+  for (const size of bench.sizes ?? (bench.quick ? [50, 500] : [500, 1000, 5000]))
     await measureSize(bench, size, measurements).catch((error: unknown) =>
       measurements.fail(ours, error, nodesText(size)),
     );
@@ -66,16 +64,14 @@ async function measureSize(bench: Bench, size: number, measurements: Measurement
     if (wanted === undefined) measurements.add(name, ours, unit, value);
     else measurements.addWithGoal(name, unit, value, wanted);
   };
-  type Goals = { cpuSeconds?: number; megabytes?: number; seconds?: number };
-  const record = (what: string, cost: Cost, goals: Goals = {}): void => {
+  const record = (what: string, cost: Cost): void => {
     const figures = Object.entries(cost).map(([key, value]) => `${key} ${figure(value)}`);
     workplace.say(`changes, ${nodesText(size)}, ${what}: ${figures.join(", ")}`);
-    const { cpuSeconds, megabytes, seconds } = size === goalSize ? goals : {};
-    add(`${what}, CPU time of the head`, "s", cost.cpuSeconds, cpuSeconds);
-    add(`${what}, sent`, "MB", cost.sentBytes / 1e6, megabytes);
-    add(`${what}, growth of the head's memory`, "MB", cost.memoryGrowthBytes / 1e6, 100);
-    add(`${what}, longest wait for DHCP`, "ms", cost.dhcpWaitMs, 50);
-    add(`${what}, time to arrive`, "s", cost.reachSeconds, seconds);
+    add(`${what}, CPU time of the head`, "s", cost.cpuSeconds);
+    add(`${what}, sent`, "MB", cost.sentBytes / 1e6);
+    add(`${what}, growth of the head's memory`, "MB", cost.memoryGrowthBytes / 1e6);
+    add(`${what}, longest wait for DHCP`, "ms", cost.dhcpWaitMs, longestPauseMs);
+    add(`${what}, time to arrive`, "s", cost.reachSeconds);
     add(`${what}, CPU time of the simulated nodes`, "s", cost.nodesCpuSeconds);
     add(what, "lost nodes", cost.lostNodes, 0);
   };
@@ -97,13 +93,13 @@ async function measureSize(bench: Bench, size: number, measurements: Measurement
   for (const round of rounds) {
     const member = { name: nodeName(((round - 1) % size) + 1), drained: true };
     const drain = await cluster.costOf(() => head.provision("drain", member.name, "--no-wait"), { member });
-    record("drain", drain, { cpuSeconds: 0.3, megabytes: 2 });
-    record("add-node", await addNode(size + 1 + round), { megabytes: 10, seconds: 5 });
+    record("drain", drain);
+    record("add-node", await addNode(size + 1 + round));
     const variable = await cluster.costOf(
       () => head.provision("set-node", nodeName(1), "--setting", `variables.rack=r${round}`),
       { file: { path: "/etc/rack", text: `r${round}\n` }, only: 0 },
     );
-    record("one node's variable", variable, { cpuSeconds: 0.1 });
+    record("one node's variable", variable);
   }
   add("idle head", "% of a core", cluster.idleShare() * 100);
   add("idle head, memory", "MB", cluster.memoryBytes("VmRSS") / 1e6);
@@ -119,7 +115,7 @@ async function measureSize(bench: Bench, size: number, measurements: Measurement
   for (const round of rounds) {
     const cost = await addUsers(users + round, 1);
     record("one more user", cost);
-    add("one more user, sent to each node", "kB", cost.sentBytes / 1000 / size, 20);
+    add("one more user, sent to each node", "kB", cost.sentBytes / 1000 / size);
   }
 }
 

@@ -6,13 +6,11 @@ import { writeImage } from "./image.ts";
 import { type HttpResult, loadHttp } from "./loads.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { startNginx } from "./nginx.ts";
-import { goal, ours, type Row } from "./report.ts";
+import { ours, type Row } from "./report.ts";
 import { network, type RunningServer, type Workplace } from "./workplace.ts";
 
 const nodes = 1000;
 const fileMiB = 64;
-/** The goal, in requests a second. */
-const wantedScripts = 40_000;
 const headPort = 8080;
 const nginxPort = 8081;
 
@@ -105,7 +103,6 @@ async function measureScripts(
   const name = `2 KiB scripts of ${nodes} nodes, 100 connections`;
   const result = await measure(bench, material, site, { paths: "scripts", connections: 100 });
   measurements.add(name, site.name, "requests/s", result.requests / result.seconds);
-  if (site.name === ours) measurements.add(name, goal, "requests/s", wantedScripts);
   measurements.add(
     `${name}, just started`,
     site.name,

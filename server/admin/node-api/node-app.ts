@@ -14,7 +14,6 @@ import { frameTestRoute } from "../../netboot/http/frame-test.ts";
 import { type NodeRouteDeps, nodeRoutes } from "./node-routes.ts";
 import { jsonErrorHandler } from "../../netboot/http/error-handler.ts";
 import { RequestPacer } from "../../netboot/http/request-pacer.ts";
-import { ScriptBatch } from "../../netboot/http/boot/script-batch.ts";
 import { Transfers } from "../../netboot/http/boot/transfers.ts";
 
 export type NodeFacingDeps = Omit<
@@ -64,7 +63,6 @@ export function nodeFacing(deps: NodeFacingDeps, limits: NodeFacingLimits): Node
   const boot = bootHandler({
     ...deps,
     files,
-    scripts: new ScriptBatch(),
     transfers,
     isExcess: ({ socket }) => !gate.admit(socket, true),
     excessText,

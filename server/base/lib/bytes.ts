@@ -91,9 +91,7 @@ export class ByteWriter {
 
   bytes(value: Uint8Array): this {
     const at = this.#grow(value.length);
-    // Most values are an address or a few flags long, where a loop is several times as fast as set().
-    if (value.length > 16) this.#bytes.set(value, at);
-    else for (let index = 0; index < value.length; index += 1) this.#bytes[at + index] = value[index] ?? 0;
+    this.#bytes.set(value, at);
     return this;
   }
 

@@ -1,5 +1,4 @@
 import { type AddressNumbers, numbersFor } from "./address-numbers.ts";
-import { BusyPoll } from "./busy-poll.ts";
 import { DatagramReceiver } from "./datagram-receiver.ts";
 import { DatagramSender, type SendError } from "./datagram-sender.ts";
 import { type DescriptorWatch, watchDescriptor } from "./descriptor-watch.ts";
@@ -70,8 +69,6 @@ export type DatagramPortOptions = {
   restMs?: number;
   /** The most batches of 64 datagrams that are read before other sockets have their turn. Default 4. */
   batchesPerTurn?: number;
-  /** Returns true while a single client waits for each reply. The port then polls briefly for its next datagram. Default: never. */
-  isBusyPolled?: () => boolean;
   /** How addresses are numbered; ports that are to number them alike share it. Default: its own. */
   numbers?: AddressNumbers;
 };
@@ -97,7 +94,6 @@ export const openDatagramPort: OpenDatagramPort = async (place, handlers, option
       datagramBytes: 2048,
       restMs: 0,
       batchesPerTurn: 4,
-      isBusyPolled: () => false,
       numbers: options.numbers ?? numbersFor(place.address),
       ...options,
     }),
@@ -114,11 +110,8 @@ class Port implements DatagramPort {
   readonly #handlers: DatagramHandlers;
   readonly #receiver: DatagramReceiver;
   readonly #sender: DatagramSender;
-  readonly #busyPoll: BusyPoll;
-  #taken = 0;
   /** Made once, for every batch. */
   readonly #take = (bytes: Buffer, address: number, port: number): void => {
-    this.#taken += 1;
     if (!this.#closed) this.#handlers.onDatagram(bytes, address, port);
   };
   readonly #flushLater = (): void => {
@@ -132,7 +125,7 @@ class Port implements DatagramPort {
   constructor(
     fd: number,
     handlers: DatagramHandlers,
-    { datagramBytes, restMs, batchesPerTurn, isBusyPolled, numbers }: Required<DatagramPortOptions>,
+    { datagramBytes, restMs, batchesPerTurn, numbers }: Required<DatagramPortOptions>,
   ) {
     this.#fd = fd;
     this.#restMs = restMs;
@@ -142,16 +135,6 @@ class Port implements DatagramPort {
     const onError = (name: string): void => handlers.onError?.(new Error(`cannot receive: ${name}`));
     this.#receiver = new DatagramReceiver(this.#libc, fd, numbers, datagramBytes, onError);
     this.#sender = new DatagramSender(this.#libc, fd, numbers, (error) => handlers.onSendError?.(error));
-    this.#busyPoll = new BusyPoll({
-      isWanted: () => !this.#closed && isBusyPolled(),
-      read: () => {
-        this.#taken = 0;
-        this.#receiver.receive(this.#take);
-        this.flush();
-        return this.#taken > 0;
-      },
-      nowMs: () => performance.now(),
-    });
     this.#watch = watchDescriptor(fd, () => this.#onReadable());
   }
 
@@ -212,7 +195,6 @@ class Port implements DatagramPort {
         if (!this.#receiver.receive(this.#take)) {
           if (this.#restMs > 0) this.#watch.rest(this.#restMs);
           this.flush();
-          this.#busyPoll.run();
           return;
         }
         this.flush();

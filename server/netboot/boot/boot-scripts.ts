@@ -1,11 +1,11 @@
-import { isDeepStrictEqual } from "node:util";
 import type { BootFileUrls } from "../../../common/next-boot.ts";
 import type { Clock } from "../../base/lib/clock.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import type { Record as RecordEvent } from "../../state/model/boot-event.ts";
 import { type BootIdentity, identityOf, nodeOfIdentity, subjectOf } from "../../state/model/boot-identity.ts";
+import type { Directory } from "../../state/model/directory.ts";
 import type { ImageArchitecture } from "../../state/model/image-architecture.ts";
-import { hasTlsInitrd, type ImageCatalog, type ImageVersion } from "../../state/model/image.ts";
+import { hasTlsInitrd, type ImageVersion } from "../../state/model/image.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { OneTimeOrder } from "../../state/model/one-time-boot.ts";
 import type { SmallInitrd } from "../../state/model/small-initrd.ts";
@@ -21,12 +21,12 @@ import type { Exchanges } from "./exchanges.ts";
 import type { NodeInitrds } from "./node-initrds.ts";
 import type { BootPlans } from "./boot-plans.ts";
 import type { BootQueue } from "./boot-queue.ts";
-import { IterationCache } from "./iteration-cache.ts";
 import type { OneTimeBoots } from "./one-time-boots.ts";
 import { previewBootId, ScriptRenderer, type ScriptRendererDeps } from "./script-renderer.ts";
 import type { UnknownMachinePolicy } from "../../state/model/unknown-machines.ts";
 
 export type BootScriptsDeps = ScriptRendererDeps & {
+  directory: Directory;
   bootPlans: BootPlans;
   bootQueue: BootQueue;
   oneTimeBoots: OneTimeBoots;
@@ -42,7 +42,6 @@ export type BootScriptsDeps = ScriptRendererDeps & {
   unknownMachines?: UnknownMachinePolicy;
   /** Called when a boot of this image version starts. */
   onBoot?: (image: ImageVersion) => void;
-  catalog: ImageCatalog;
   credentials: Credentials;
   access: BootAccess;
   exchanges: Pick<Exchanges, "imageRefusal" | "hasUsedTls">;
@@ -62,9 +61,6 @@ export type KexecBoot =
 export class BootScripts {
   readonly #deps: BootScriptsDeps;
   readonly #renderer: ScriptRenderer;
-  readonly #images = new IterationCache<ImageVersion | undefined>();
-  /** The last version found for each image reference. An unchanged version keeps its object, because ScriptCache compares with `===`. */
-  readonly #lastImages = new Map<string, ImageVersion>();
 
   constructor(deps: BootScriptsDeps) {
     this.#deps = deps;
@@ -94,7 +90,7 @@ export class BootScripts {
     const firmware = this.#deps.firmwareOf?.(node, machine.mac);
     if (order !== undefined) return this.#beginOneTimeBoot({ machine, node, order }, firmware, client);
 
-    const plan = bootPlans.planOf(node, architectureOfFirmware(firmware), this.#findImage);
+    const plan = bootPlans.planOf(node, architectureOfFirmware(firmware));
     const { image, root } = plan;
     if (image === undefined) return this.#noImageScript(machine, node, plan, client);
     const mismatch = architectureProblem(node, plan, firmware);
@@ -108,8 +104,8 @@ export class BootScripts {
     const bootId = this.#issueBootId(node, machine.mac, image);
     const smallInitrd = this.#deps.initrds.cached(node)?.id;
     const script = this.#renderer.bootScript({ machine, node, image, root, bootId, smallInitrd }, client);
-    this.#recordScript(machine.mac, node, script.bytes);
-    return script.text;
+    this.#recordScript(machine.mac, node, script);
+    return script;
   }
 
   /** Starts a boot for which the node's agent is the loader. It gets the files and arguments that iPXE would get on the NIC `mac`. */
@@ -173,7 +169,7 @@ export class BootScripts {
     const { reference, image, root } = this.#deps.bootPlans.planOf(node, architecture);
     if (image === undefined)
       return this.#renderer.render({ kind: "no-image", machine, node, reference }, client);
-    return this.#renderer.bootScript({ machine, node, image, root, bootId: previewBootId }, client).text;
+    return this.#renderer.bootScript({ machine, node, image, root, bootId: previewBootId }, client);
   }
 
   /** Returns the script that this node would receive. */
@@ -207,7 +203,7 @@ export class BootScripts {
     const text = this.#renderer.render({ kind: "wait", machine, isListed }, client);
     // GRUB reports its serial number from within a script that has already been recorded.
     const isRecorded = dialect === "grub" && serial !== undefined;
-    if (!isRecorded) this.#recordScript(machine.mac, undefined, Buffer.byteLength(text));
+    if (!isRecorded) this.#recordScript(machine.mac, undefined, text);
     return text;
   }
 
@@ -315,17 +311,17 @@ export class BootScripts {
     client: ScriptClient,
   ): string {
     const text = this.#renderer.render(response, client);
-    this.#recordScript(response.machine.mac, response.node, Buffer.byteLength(text));
+    this.#recordScript(response.machine.mac, response.node, text);
     return text;
   }
 
-  #recordScript(mac: Mac, node: ClusterNode | undefined, bytes: number): void {
+  #recordScript(mac: Mac, node: ClusterNode | undefined, script: string): void {
     const { record, clock } = this.#deps;
     record({
       kind: "script",
       ...subjectOf(mac, node),
       atMs: clock.nowMs(),
-      bytes,
+      bytes: Buffer.byteLength(script),
       known: node !== undefined,
     });
   }
@@ -333,20 +329,5 @@ export class BootScripts {
   #recordRefused(mac: Mac, node: ClusterNode, message: string): void {
     const { record, clock } = this.#deps;
     record({ kind: "refused", ...subjectOf(mac, node), atMs: clock.nowMs(), step: "script", message });
-  }
-
-  /** Looks up an image at most once in an event-loop iteration. */
-  readonly #findImage: ImageCatalog["find"] = (reference, architecture) => {
-    const key = `${reference} ${architecture}`;
-    return this.#images.get(key, () =>
-      this.#reuseIfUnchanged(key, this.#deps.catalog.find(reference, architecture)),
-    );
-  };
-
-  #reuseIfUnchanged(key: string, found: ImageVersion | undefined): ImageVersion | undefined {
-    const last = this.#lastImages.get(key);
-    if (found === undefined) this.#lastImages.delete(key);
-    else if (!isDeepStrictEqual(found, last)) this.#lastImages.set(key, found);
-    return this.#lastImages.get(key);
   }
 }

@@ -105,9 +105,7 @@ export function createBooting(deps: BootingDeps): Booting {
   });
   const bootScripts = new BootScripts({
     directory,
-    catalog,
     urls,
-    rootArgument,
     caches,
     access,
     clock,

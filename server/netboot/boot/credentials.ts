@@ -32,7 +32,6 @@ export class Credentials {
   readonly #writer: DelayedWriter<number>;
   readonly #secrets = new Map<number, NodeSecret>();
   readonly #spending = new Map<number, Promise<void>>();
-  readonly #random = randomDigits();
   #headKey = "";
 
   constructor(store: SecretStore, log: Log = silentLog) {
@@ -68,7 +67,7 @@ export class Credentials {
     const last = bootIdTimestamp(this.#secrets.get(node.id)?.bootNonce ?? "");
     const bootId = createBootId(this.#headKey, node.id, {
       sequence: Math.max(nowMs, last + 1),
-      random: this.#random(),
+      random: randomBytes(4).toString("hex"),
     });
     this.#setNewest(node, bootId);
     return bootId;
@@ -181,15 +180,4 @@ export class Credentials {
       throw error;
     }
   }
-}
-
-/** Returns a generator of 8 random hex digits per call. It fetches random bytes in bulk, which is faster. */
-function randomDigits(): () => string {
-  let pool = "";
-  let at = 0;
-  return () => {
-    if (at === pool.length) [pool, at] = [randomBytes(4096).toString("hex"), 0];
-    at += 8;
-    return pool.slice(at - 8, at);
-  };
 }

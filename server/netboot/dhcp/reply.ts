@@ -6,7 +6,6 @@ import type { DhcpRequest } from "./client.ts";
 import { type Settings, withSettings } from "./option-settings.ts";
 import { option, optionOf } from "../../state/dhcp-options/option-table.ts";
 import { withIpxeRetries } from "./ipxe-retries.ts";
-import { memoize } from "./memoize.ts";
 import { type DhcpPacket, bootReply, broadcastFlag, fileBytes, noAddress } from "./packet.ts";
 import type { DhcpSite } from "./site.ts";
 
@@ -136,7 +135,7 @@ export function commonOptions(
   request: DhcpRequest,
   site: Pick<DhcpSite, "address">,
 ): Options {
-  const options = [messageTypes[type], serverId(site)];
+  const options = [optionOf(option.messageType, type), optionOf(option.serverId, site.address)];
   for (const { code } of type === "NAK" ? echoedByNak : echoed) {
     const value = request.packet.options.get(code);
     if (value !== undefined) options.push([code, value]);
@@ -147,29 +146,16 @@ export function commonOptions(
 const echoedByNak = [option.clientId, option.relayAgent];
 const echoed = [option.clientId, option.machineUuid, option.subnetSelection, option.relayAgent];
 
-const messageTypes = {
-  OFFER: optionOf(option.messageType, "OFFER"),
-  ACK: optionOf(option.messageType, "ACK"),
-  NAK: optionOf(option.messageType, "NAK"),
-};
-
-const serverId = memoize((site: Pick<DhcpSite, "address">) => optionOf(option.serverId, site.address));
-
-const leaseTimes = memoize(({ leaseSeconds }: Network): Options => [
-  optionOf(option.leaseSeconds, leaseSeconds),
-  // T1 and T2 default to half and seven eighths of the lease time (RFC 2131 section 4.4.5).
-  optionOf(option.renewSeconds, Math.floor(leaseSeconds / 2)),
-  optionOf(option.rebindSeconds, Math.floor((leaseSeconds * 7) / 8)),
-]);
-
-const hostname = memoize((node: ClusterNode) => optionOf(option.hostname, node.name));
-
-function networkOptions({ network, node }: Omit<Grant, "ip">): Options {
-  const options = optionsOfNetwork(network);
-  return node === undefined ? options : [...options, hostname(node)];
+function leaseTimes({ leaseSeconds }: Network): Options {
+  return [
+    optionOf(option.leaseSeconds, leaseSeconds),
+    // T1 and T2 default to half and seven eighths of the lease time (RFC 2131 section 4.4.5).
+    optionOf(option.renewSeconds, Math.floor(leaseSeconds / 2)),
+    optionOf(option.rebindSeconds, Math.floor((leaseSeconds * 7) / 8)),
+  ];
 }
 
-const optionsOfNetwork = memoize((network: Network): Options => {
+function networkOptions({ network, node }: Omit<Grant, "ip">): Options {
   const options: Options = [
     optionOf(option.subnetMask, netmaskOf(network.subnet)),
     optionOf(option.broadcast, broadcastOf(network.subnet)),
@@ -177,5 +163,6 @@ const optionsOfNetwork = memoize((network: Network): Options => {
   ];
   if (network.router !== undefined) options.push(optionOf(option.routers, [network.router]));
   if (network.dns.length > 0) options.push(optionOf(option.dns, network.dns));
+  if (node !== undefined) options.push(optionOf(option.hostname, node.name));
   return options;
-});
+}

@@ -30,7 +30,7 @@ export class DataPorts {
   /** Opens the shared data ports. `handlersOf` creates the handlers for each port. */
   async open(
     open: OpenDatagramPort,
-    place: { device: string; address: Ip; numbers: AddressNumbers; isBusyPolled: () => boolean },
+    place: { device: string; address: Ip; numbers: AddressNumbers },
     handlersOf: (index: number) => DatagramHandlers,
   ): Promise<void> {
     for (let index = 0; index < sharedPorts; index += 1) {

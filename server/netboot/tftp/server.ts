@@ -21,7 +21,6 @@ import { type TftpPacket, defaultBlockBytes, errorCodes, opcodes } from "./packe
 import type { QueueLimits } from "./request-queue.ts";
 import { type Patience, defaultPatience } from "./round-trip.ts";
 import type { OpenFile } from "./served-file.ts";
-import { TimerWheel } from "./timer-wheel.ts";
 import { type Fetch, type Peer, Transfers } from "./transfers.ts";
 
 export type TftpServerOptions = {
@@ -75,9 +74,6 @@ const defaultLimits = {
 
 const stopLimitMs = 900;
 
-/** The resolution of the retransmission timers. */
-const timerTurnMs = 5;
-
 /** Creates a read-only TFTP server on one interface and address (RFC 1350, 2347, 2348, 2349, 7440). */
 export function createTftpServer(options: TftpServerOptions): TftpServer {
   const counters = zeroCounters();
@@ -103,7 +99,6 @@ class Server {
    */
   readonly #numbers: AddressNumbers;
   readonly #chunks: ChunkCache;
-  readonly #wheel: TimerWheel;
   readonly #ports = new DataPorts();
   readonly #transfers: Transfers;
   #listener: DatagramPort | undefined;
@@ -114,7 +109,6 @@ class Server {
     this.#numbers = numbersFor(address);
     const limits = { ...defaultLimits, blockBytes: frameBlockBytes(device, address), ...options.limits };
     this.#options = options;
-    this.#wheel = new TimerWheel(clock, timerTurnMs);
     this.#chunks = new ChunkCache({
       limitBytes: limits.cacheBytes,
       blockBytes: Math.max(limits.blockBytes, defaultBlockBytes),
@@ -122,7 +116,6 @@ class Server {
     this.#transfers = new Transfers({
       ports: this.#ports,
       chunks: this.#chunks,
-      wheel: this.#wheel,
       open,
       onFetched,
       onUnanswered,
@@ -155,19 +148,16 @@ class Server {
 
   async start(): Promise<void> {
     const { device, address, port, singlePort = false, openPort = openDatagramPort } = this.#options;
-    // Busy polling is useful only while there is a single transfer. With several transfers, the server has other work
-    // to do while one transfer waits for an ACK.
-    const isBusyPolled = (): boolean => this.#transfers.active === 1;
     const listener = await openPort(
       { device, address, port },
       this.#handlers((bytes, from, fromPort) => this.#onListener(bytes, from, fromPort)),
       // Receive datagrams of any size, so that an oversized request can be answered with an error.
-      { numbers: this.#numbers, datagramBytes: 0xffff, ...(singlePort ? { isBusyPolled } : {}) },
+      { numbers: this.#numbers, datagramBytes: 0xffff },
     );
     this.#listener = listener;
     if (singlePort) this.#ports.useOnly(listener);
     else {
-      await this.#ports.open(openPort, { device, address, numbers: this.#numbers, isBusyPolled }, (index) =>
+      await this.#ports.open(openPort, { device, address, numbers: this.#numbers }, (index) =>
         this.#handlers((bytes, from, fromPort) => {
           if (!this.#transfers.datagram(index, bytes, from, fromPort)) this.#counters.dropped.stray += 1;
         }),
@@ -179,7 +169,6 @@ class Server {
     const listener = this.#listener;
     this.#listener = undefined;
     await Promise.race([this.#transfers.stop(), sleep(stopLimitMs, undefined, { ref: false })]);
-    this.#wheel.stop();
     this.#ports.close();
     listener?.close();
   }

@@ -7,7 +7,6 @@ import type { ChunkCache } from "./chunk-cache.ts";
 import { encode } from "./codec.ts";
 import { type TftpOption, type TftpPacket, opcodes } from "./packet.ts";
 import type { ServedFile } from "./served-file.ts";
-import type { Sleeper, TimerWheel } from "./timer-wheel.ts";
 import {
   type Transfer,
   type TransferAction,
@@ -43,20 +42,20 @@ export type SessionOptions = {
   chunks: ChunkCache;
   wire: Wire;
   clock: Clock;
-  wheel: TimerWheel;
   /** Called once, when the transfer ends. */
   onEnd: (end: SessionEnd) => void;
 };
 
 /** Performs the I/O for one transfer's state machine: it reads the file, sends the blocks and sets the timer. */
-export class TransferSession implements Sleeper {
-  wheelTurn: number | undefined;
+export class TransferSession {
   readonly #options: SessionOptions;
   readonly #source: BlockSource;
   readonly #first: TransferStep;
   #state: Transfer;
   #heardAtMs: number;
   #repeats = 0;
+  #timer: NodeJS.Timeout | undefined;
+  #timerAtMs = Infinity;
   /**
    * The sequence number of the latest send action. An action that was waiting for a disk read is abandoned if a newer
    * one has started.
@@ -105,13 +104,20 @@ export class TransferSession implements Sleeper {
     this.#apply({ kind: "server-stops" });
   }
 
-  /**
-   * Called by the timer wheel at the deadline, or earlier if an ACK has postponed the deadline since the wake-up was
-   * scheduled.
-   */
-  wake(nowMs: number): void {
+  /** Sets the timer, unless it fires earlier anyway. Every ACK postpones the deadline, which the timer finds when it fires. */
+  #wakeAt(atMs: number): void {
+    if (this.#timerAtMs <= atMs) return;
+    clearTimeout(this.#timer);
+    this.#timerAtMs = atMs;
+    const delayMs = Math.max(1, Math.ceil(atMs - this.#options.clock.nowMs()));
+    this.#timer = setTimeout(() => this.#wake(), delayMs);
+  }
+
+  #wake(): void {
+    this.#timerAtMs = Infinity;
     if (this.#state.kind === "ended") return;
-    if (nowMs < this.#state.wakeAtMs) this.#options.wheel.wakeAt(this, this.#state.wakeAtMs);
+    const nowMs = this.#options.clock.nowMs();
+    if (nowMs < this.#state.wakeAtMs) this.#wakeAt(this.#state.wakeAtMs);
     else this.#apply({ kind: "wake", nowMs });
   }
 
@@ -127,7 +133,7 @@ export class TransferSession implements Sleeper {
     for (const action of next.actions) this.#carryOut(action);
     if (this.#state !== next.state) return; // an action failed, and its failure has been handled
     if (this.#state.kind === "ended") this.#finish(this.#state);
-    else this.#options.wheel.wakeAt(this, this.#state.wakeAtMs);
+    else this.#wakeAt(this.#state.wakeAtMs);
   }
 
   #carryOut(action: TransferAction): void {
@@ -186,7 +192,7 @@ export class TransferSession implements Sleeper {
   }
 
   #finish(ended: Extract<Transfer, { kind: "ended" }>): void {
-    this.wheelTurn = undefined;
+    clearTimeout(this.#timer);
     const { outcome, message, bytes } = ended;
     this.#options.onEnd({ outcome, message, bytes, repeats: this.#repeats });
   }

@@ -13,7 +13,6 @@ import { type QueueLimits, RequestQueue } from "./request-queue.ts";
 import { openRequested } from "./requested-file.ts";
 import type { Patience } from "./round-trip.ts";
 import type { OpenFile, ServedFile } from "./served-file.ts";
-import type { TimerWheel } from "./timer-wheel.ts";
 import { type SessionEnd, TransferSession } from "./transfer-session.ts";
 import type { TransferOutcome } from "./transfer.ts";
 
@@ -41,7 +40,6 @@ export type Fetch = {
 export type TransfersOptions = {
   ports: DataPorts;
   chunks: ChunkCache;
-  wheel: TimerWheel;
   open: OpenFile;
   onFetched: (fetch: Fetch) => void;
   onUnanswered?: ((fetch: Fetch) => void) | undefined;
@@ -204,7 +202,7 @@ export class Transfers {
   }
 
   #transfer(entry: Entry, file: ServedFile): void {
-    const { limits, patience, clock, chunks, wheel, ports } = this.#options;
+    const { limits, patience, clock, chunks, ports } = this.#options;
     if (!this.#isCurrent(entry)) {
       this.#close(file);
       this.#release(entry);
@@ -230,7 +228,7 @@ export class Transfers {
     const address = entry.peer.number;
     entry.port = ports.take(address);
     const wire = wireTo(entry.port, address, entry.peer.port);
-    entry.session = new TransferSession({ plan, oack, file, chunks, wire, clock, wheel, onEnd });
+    entry.session = new TransferSession({ plan, oack, file, chunks, wire, clock, onEnd });
     entry.session.start();
   }
 

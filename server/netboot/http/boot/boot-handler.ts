@@ -21,7 +21,6 @@ import { type BootTarget, readBootTarget } from "./boot-target.ts";
 import { type CacheOriginDeps, sendToCache } from "./cache-origin.ts";
 import type { FileCache } from "./file-cache.ts";
 import { memoryFile, type OpenFile } from "./open-file.ts";
-import type { ScriptBatch } from "./script-batch.ts";
 import type { Transfers } from "./transfers.ts";
 
 export type BootHandlerDeps = FileAccessDeps &
@@ -34,7 +33,6 @@ export type BootHandlerDeps = FileAccessDeps &
     /** Returns the directories that may hold a boot loader, in search order. */
     loaderPlaces: (file: string) => readonly string[];
     files: FileCache;
-    scripts: ScriptBatch;
     transfers: Transfers;
     /** Returns true if the request's connection is over the connection limit. */
     isExcess: (request: IncomingMessage) => boolean;
@@ -75,18 +73,13 @@ export function bootHandler(deps: BootHandlerDeps): BootHandler {
     const target = readBootTarget(request.url ?? "");
     if (target === undefined) return false;
     const exchange = { request, response };
-    try {
-      const pending = serve(deps, exchange, target);
-      if (pending instanceof Promise) pending.catch((error: unknown) => sendError(deps, exchange, error));
-    } catch (error) {
-      sendError(deps, exchange, error);
-    }
+    serve(deps, exchange, target).catch((error: unknown) => sendError(deps, exchange, error));
     return true;
   };
 }
 
-/** Checks a request, and calls the handler for its target. It is not `async`, so that a script request allocates no promise. */
-function serve(deps: BootHandlerDeps, exchange: Exchange, target: BootTarget): Promise<void> | void {
+/** Checks a request, and calls the handler for its target. */
+async function serve(deps: BootHandlerDeps, exchange: Exchange, target: BootTarget): Promise<void> {
   const { request, response } = exchange;
   if (request.method !== "GET" && request.method !== "HEAD") {
     const headers = ["allow", "GET, HEAD", "connection", "close"];
@@ -194,21 +187,19 @@ async function openLoader({ files, loaderPlaces }: BootHandlerDeps, file: string
   return await files.open(paths.at(-1) ?? "");
 }
 
-/** Adds a script request to the batch, which renders and sends it. A GET request starts a boot, and a HEAD request changes nothing. */
-function sendScript(deps: BootHandlerDeps, exchange: Exchange, target: Target<"script">): void {
-  const { request, response } = exchange;
-  const { bootScripts, scripts } = deps;
+/** Sends a machine its boot script. A GET request starts a boot, and a HEAD request changes nothing. */
+function sendScript(
+  { bootScripts }: BootHandlerDeps,
+  { request, response }: Exchange,
+  target: Target<"script">,
+): void {
   const machine = parseMachine(target.machine);
   const client = scriptClient(request, target.dialect);
-  const address = clientAddress(request);
-  scripts.add({
-    response,
-    render: () =>
-      request.method === "HEAD"
-        ? bootScripts.peek(machine, client)
-        : bootScripts.beginBoot(machine, address, client),
-    onError: (error) => sendError(deps, exchange, error),
-  });
+  const script =
+    request.method === "HEAD"
+      ? bootScripts.peek(machine, client)
+      : bootScripts.beginBoot(machine, clientAddress(request), client);
+  sendText(response, 200, script);
 }
 
 /** Sends the kernel, the initrd or the root file of an image version. */

@@ -14,18 +14,17 @@ export function sendText(
   text: string,
   headers: readonly string[] = [],
 ): void {
-  const bytes = Buffer.byteLength(text);
   response.writeHead(status, [
     "Content-Type",
     "text/plain; charset=utf-8",
     "Content-Length",
-    String(bytes),
+    String(Buffer.byteLength(text)),
     "Cache-Control",
     "no-store",
     ...headers,
   ]);
-  // node:http omits the body for a HEAD request. ASCII text is written as latin1, which needs no conversion.
-  response.end(text, bytes === text.length ? "latin1" : "utf8");
+  // node:http omits the body for a HEAD request.
+  response.end(text);
 }
 
 export type FileSending = {

@@ -31,9 +31,6 @@ export type BootTarget =
  * percent-encoding is decoded. `..` has no special meaning, and matches no file.
  */
 export function readBootTarget(target: string): BootTarget | undefined {
-  // This is the fast path for a script URL exactly as DHCP offers it.
-  const plain = /^\/boot\/([^/?%]+)\/script\.ipxe$/.exec(target);
-  if (plain !== null) return { kind: "script", machine: plain[1] ?? "", dialect: "ipxe" };
   const path = /^(?:[a-z][a-z0-9+.-]*:\/\/[^/?#]*)?(?<path>\/[^?#]*)/i.exec(target)?.groups?.["path"] ?? "";
   if (path.startsWith("/images/")) return { kind: "for-cache", path };
   const segments = path.split("/").filter((segment) => segment !== "");

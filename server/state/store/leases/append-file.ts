@@ -1,5 +1,5 @@
 import { closeSync, fchmodSync, ftruncateSync, openSync, writeSync } from "node:fs";
-import { DiskSync, type DiskSyncOptions } from "../disk-sync.ts";
+import { DiskSync, type Flush } from "../disk-sync.ts";
 
 const zeros = Buffer.alloc(65_536);
 
@@ -16,12 +16,12 @@ export class AppendFile {
   #size = 0;
 
   /** Creates the file, or truncates an existing one. Only the owner can read it. */
-  constructor(path: string, disk?: DiskSyncOptions) {
+  constructor(path: string, flush?: Flush) {
     this.path = path;
     this.#fd = openSync(path, "w", 0o600);
     try {
       fchmodSync(this.#fd, 0o600);
-      this.#disk = new DiskSync(path, disk);
+      this.#disk = new DiskSync(path, flush);
     } catch (error) {
       closeSync(this.#fd);
       throw error;

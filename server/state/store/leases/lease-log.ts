@@ -9,7 +9,7 @@ import { flush } from "../../../base/os/files.ts";
 import { AppendFile } from "./append-file.ts";
 import { writeFailure } from "../database-errors.ts";
 import { leaseFile, probeFile } from "../state-files.ts";
-import type { DiskSyncOptions } from "../disk-sync.ts";
+import type { Flush } from "../disk-sync.ts";
 import { leaseFileHeader, lineOf, readLeases } from "./lease-lines.ts";
 
 /** Number of leases written per event-loop iteration. Writing them takes less than 0.1 ms. */
@@ -21,7 +21,7 @@ const freeShare = 1 / 16;
 export type LeaseLogOptions = {
   /** Bytes to preallocate for new leases after the file is compacted. The minimum is twice the compacted size. Default: 8 MiB. */
   roomBytes?: number;
-  disk?: DiskSyncOptions;
+  flushFile?: Flush;
 };
 
 /** While the lease file is compacted, the new file is flushed to disk after this many bytes. */
@@ -36,7 +36,7 @@ export class LeaseLog {
   readonly #file: string;
   readonly #log: Log;
   readonly #roomBytes: number;
-  readonly #disk: DiskSyncOptions | undefined;
+  readonly #flushFile: Flush | undefined;
   #current: AppendFile | undefined;
   #next: Rewriting | undefined;
   /** The file size at which a compaction starts. */
@@ -45,11 +45,11 @@ export class LeaseLog {
   #isLost = false;
   #problem: AppError | undefined;
 
-  constructor(stateDirectory: string, log: Log, { roomBytes = 8 << 20, disk }: LeaseLogOptions = {}) {
+  constructor(stateDirectory: string, log: Log, { roomBytes = 8 << 20, flushFile }: LeaseLogOptions = {}) {
     this.#file = leaseFile(stateDirectory);
     this.#log = log;
     this.#roomBytes = roomBytes;
-    this.#disk = disk;
+    this.#flushFile = flushFile;
   }
 
   /** @throws AppError("environment") if the file is not a lease file or cannot be read */
@@ -147,7 +147,7 @@ export class LeaseLog {
 
   #startCompaction(all: Iterable<Lease>): Rewriting | undefined {
     try {
-      return new Rewriting(new AppendFile(`${this.#file}.new`, this.#disk), all, this.#roomFor);
+      return new Rewriting(new AppendFile(`${this.#file}.new`, this.#flushFile), all, this.#roomFor);
     } catch (error) {
       if (this.#current === undefined) throw error;
       this.#postpone(error);

@@ -2,16 +2,12 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { promisify } from "node:util";
 import { loaderProblems, loaderFilesOf } from "../../../../server/netboot/boot/boot-problems.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
 import { placesOfLoader } from "../../../../server/state/model/arch.ts";
 import { openTftp } from "./tftp-scene.ts";
 
 const mac = "52-54-00-00-00-01";
-
-/** Waits for the next event-loop iteration, when the boot script service clears its lookup cache. */
-const turn = promisify(setImmediate);
 
 test("GRUB's initial configuration runs the machine's script in an endless loop", async (t) => {
   const { open } = await openTftp(t);
@@ -84,7 +80,6 @@ test("TFTP serves the kernel of the script's image version, and reports an error
   const kernel = /linux \(tftp,[\d.]+\)(\S+)/.exec(script)?.[1] ?? "";
   const built = { ...image, version: "20260102-00000000", kernel: join(files, "newer") };
   images.set("debian-13", built).set("kept", image);
-  await turn();
   assert.match(
     (await open(kernel)) ?? "",
     /vmlinuz$/,

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kernelArguments } from "../../../../server/netboot/boot/boot-plan.ts";
-import { ScriptCache } from "../../../../server/netboot/boot/script-cache.ts";
 import { lineagesOf } from "../../../../server/state/model/lineage.ts";
 import type { Group } from "../../../../server/state/model/node.ts";
 import { directoryOf, nodeOf } from "../../../support/dhcp/dhcp-scene.ts";
@@ -43,19 +42,4 @@ test("a node omits arguments of every level below it, but none that the head gen
     list.filter((word) => !word.includes(".")),
     ["root=x", "compute", "own"],
   );
-});
-
-test("a script is rendered again when a group that the node inherits from has changed", () => {
-  const cache = new ScriptCache();
-  const script = (lineage: ReturnType<ReturnType<typeof lineagesOf>>, text: string): string =>
-    cache.script(
-      "n1",
-      { node, image, lineage, template: script },
-      { text: "7", placeholder: "#" },
-      () => text,
-    ).text;
-  const lineage = lineagesOf((name) => groups[name])(["compute"]);
-  assert.equal(script(lineage, "one #"), "one 7");
-  assert.equal(script(lineage, "two #"), "one 7");
-  assert.equal(script(lineagesOf((name) => groups[name])(["compute"]), "two #"), "two 7");
 });

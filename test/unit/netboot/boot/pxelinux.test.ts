@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { promisify } from "node:util";
 import { openTftp } from "./tftp-scene.ts";
 
 const mac = "52-54-00-00-00-01";
@@ -84,7 +83,6 @@ test("every configuration retries after a delay, with the same machine identity 
   const unknown = (await open(`pxelinux.cfg/01-${stranger}`)) ?? "";
   assert.match(unknown, /^SAY .*provision add-node NAME --from-discovered 52:54:00:00:99:99$/m);
   images.clear();
-  await promisify(setImmediate)();
   const told = [unknown, (await open(`${beside}/again`)) ?? ""];
   assert.match(told[1] ?? "", /^SAY .*provision build-image debian-13$/m);
   for (const config of told) {

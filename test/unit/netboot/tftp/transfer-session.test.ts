@@ -4,7 +4,6 @@ import { ChunkCache } from "../../../../server/netboot/tftp/chunk-cache.ts";
 import { decode } from "../../../../server/netboot/tftp/codec.ts";
 import { defaultPatience } from "../../../../server/netboot/tftp/round-trip.ts";
 import { type ServedFile, fileInMemory } from "../../../../server/netboot/tftp/served-file.ts";
-import { TimerWheel } from "../../../../server/netboot/tftp/timer-wheel.ts";
 import { type SessionEnd, TransferSession } from "../../../../server/netboot/tftp/transfer-session.ts";
 
 type Scene = {
@@ -45,7 +44,6 @@ function scene(t: TestContext, file: ServedFile, windowBlocks = 1, offersOptions
     },
     chunks: new ChunkCache({ limitBytes: 0, blockBytes: 512 }),
     clock,
-    wheel: new TimerWheel(clock, 1),
     onEnd: (end) => ends.push(end),
   });
   return {

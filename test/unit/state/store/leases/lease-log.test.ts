@@ -176,12 +176,11 @@ test("a file that is not a lease file is rejected and left unchanged", async (t)
 test("a lease whose flush failed is not loaded, and saving resumes when the disk recovers", async (t) => {
   const state = temporaryDirectory(t);
   let isBroken = false;
-  const waiting = (fd: number): void => {
+  const flushFile = async (fd: number): Promise<void> => {
     if (isBroken) throw new Error("EIO: i/o error, fdatasync");
     fdatasyncSync(fd);
   };
-  const force = { waiting, beside: async (fd: number) => waiting(fd) };
-  const log = new LeaseLog(state, silentLog, { disk: { force } });
+  const log = new LeaseLog(state, silentLog, { flushFile });
   const [first, refused, last] = [leaseOf(1), leaseOf(2), leaseOf(3)];
   await log.saveLeases([first], [first]);
   isBroken = true;
