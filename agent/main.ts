@@ -191,7 +191,6 @@ function createSession(agent: Agent, signal: AbortSignal): Session {
       },
       updates: () => updater.report(),
       secrets: () => ({ ...updater.secrets(), ...joining.secrets() }),
-      takesTasks: true,
       exchanged: () => joining.credentialExchanged(),
       waited: (response) => void rebootOrder.received(response.reboot),
       reported: (secret, response) => handleResponse(agent, secret, response),

@@ -76,15 +76,14 @@ export type NodeReport = {
   jobs?: JobsReport;
   /** Everything that is wrong on the node now, in every report. Absent: nothing is. */
   problems?: readonly NodeProblem[];
-  /** The health checks that have no result since the agent started. Absent if the agent is from a release without health checks. */
+  /** The health checks that have no result since the agent started. */
   pendingChecks?: readonly string[];
   /** This names what a node that is up still waits for before it takes work. It is absent once the node is ready. */
   waitingFor?: string;
-  /** Absent if the agent is from a release without live updates. */
+  /** Absent if the agent cannot read the record of its files. */
   updates?: UpdatesReport;
-  /** Absent if the agent is from a release without the rotation of secrets. */
   secrets?: SecretsReport;
-  /** Absent if the agent is from a release without tasks. */
+  /** The head of the previous release gives no task to an agent that omits this. */
   takesTasks?: true;
 };
 
@@ -169,11 +168,11 @@ export type Hardware = {
   /** The speeds of those ports, in the same order. 0 stands for an unknown speed. */
   infinibandMbps?: readonly number[];
   disks: readonly DiskReport[];
-  /** Ordered by PCI address. Absent if the node has none, or if its agent is from a release that does not report them. */
+  /** Ordered by PCI address. Absent if the node has none. */
   gpus?: readonly GpuReport[];
   /** The armed watchdogs with their timeouts, such as `iTCO_wdt, 60 s`. Absent if the node runs no watchdog daemon. */
   watchdogs?: readonly string[];
-  /** Absent if the agent is from a release without small initrds, or if the machine exceeds their limits. */
+  /** Absent if the machine exceeds the limits of small initrds. */
   identifiers?: HardwareIdentifiers;
   kernel: string;
   /** SMBIOS UUID, lower case. */
@@ -232,7 +231,7 @@ export type DiskReport = {
   serial?: string;
   rotational: boolean;
   usb?: true;
-  /** Starts with `passed`, `failing` or `not read`. Absent if the agent is from a release that does not read SMART data. */
+  /** Starts with `passed`, `failing` or `not read`. */
   smart?: string;
   /** The state that `smart` describes. */
   smartState?: SmartState;

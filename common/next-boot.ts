@@ -3,7 +3,7 @@ import type { ProcessorArchitecture } from "./architecture.ts";
 /**
  * Before a reboot, the agent asks the head whether to use kexec. It sends this request with its credential:
  *
- *     POST /next-boot    NextBootRequest    200: NextBoot; 404 from a head of an earlier release
+ *     POST /next-boot    NextBootRequest    200: NextBoot
  */
 export type NextBootRequest = {
   architecture: ProcessorArchitecture;

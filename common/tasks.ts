@@ -62,13 +62,10 @@ export type CableResult = { bond: string; nic: string; state: "ok" | "wrong" | "
 
 export type Task = BmcTask | NetworkTask | ComputeTask | CablesTask;
 
-/** An agent that lists no kinds knows only these, and would run any other task as a speed test. */
-export const firstTaskKinds: readonly Task["kind"][] = ["bmc", "network", "compute"];
+export const taskKinds: readonly Task["kind"][] = ["bmc", "network", "compute", "cables"];
 
-export const taskKinds: readonly Task["kind"][] = [...firstTaskKinds, "cables"];
-
-/** `kinds` lists the tasks that the agent can run. The head of an earlier release ignores it. */
-export type TaskRequest = { kinds?: readonly string[] };
+/** `kinds` lists the tasks that the agent can run. */
+export type TaskRequest = { kinds: readonly string[] };
 
 export type AssignedTask = { id: string; task: Task };
 

@@ -47,7 +47,7 @@ async function askHead({ head, credential }: RestartDeps, reason: string | undef
   const request: NextBootRequest = { architecture: ownArchitecture, ...(refusal && { obstacle: refusal }) };
   const { status, body } = await head.post("/next-boot", credential(), request, { limitMs });
   if (status >= 500) throw new Error(`the head returned HTTP status ${status}`);
-  // A head of an earlier release does not have this route.
+  // A refusal must not prevent the reboot.
   return status === 200 ? (JSON.parse(body) as NextBoot) : { kind: "firmware" };
 }
 

@@ -32,8 +32,6 @@ export type SessionDeps = {
   updates?: () => UpdatesReport | undefined;
   /** Returns the versions of the secrets that the node uses, for each report. */
   secrets?: () => SecretsReport;
-  /** Set if `reported` runs the head's tasks. */
-  takesTasks?: true;
   /** Called with the response to each report of what the node is waiting for. */
   waited?: (response: HeadResponse) => void;
   /** Writes one line to the agent's log. */
@@ -195,13 +193,13 @@ export class Session {
   }
 
   #buildReport(): NodeReport {
-    const { clock, takesTasks } = this.#deps;
+    const { clock } = this.#deps;
     const updates = this.#deps.updates?.();
     const secrets = this.#deps.secrets?.();
     const report = { ...this.#sampler.next(clock.nowMs(), clock.uptimeSeconds()) };
     if (updates) report.updates = updates;
     if (secrets) report.secrets = secrets;
-    if (takesTasks) report.takesTasks = true;
+    report.takesTasks = true;
     return report;
   }
 

@@ -41,6 +41,7 @@ type Deps = Pick<
   | "wipeOrders"
   | "oneTimeOrders"
   | "tracker"
+  | "unsupportedAgents"
   | "credentials"
   | "access"
   | "exchanges"
@@ -122,6 +123,7 @@ export function createBootFiles(deps: Deps) {
     directory,
     catalog,
     nodeFiles,
+    unsupportedAgents: deps.unsupportedAgents,
     planOf: (node) => bootPlans.planOf(node),
     bootedImage: (node) => tracker.bootFactsOf(node).image,
     phaseOf: (node) => tracker.stateOf(node).phase,

@@ -56,11 +56,12 @@ export function compose(config: Config, database: Database, options: ComposeOpti
   const journals = new JournalStore(join(config.stateDirectory, "logs"), journalBytes, directory.nodes);
 
   // The tracker follows the boots. Most of the later objects read it or record events in it.
-  const { tracker, storage, refusals, incidents, crashes }: Tracking = createTracking({
+  const { tracker, storage, refusals, incidents, crashes, unsupportedAgents }: Tracking = createTracking({
     database,
     nodeTables,
     bootStore,
     directory,
+    catalog,
     onOffered: (event, node) => addresses.observe(event, node),
     log,
     retryLog,
@@ -103,7 +104,7 @@ export function compose(config: Config, database: Database, options: ComposeOpti
   const identities = createIdentities({ directory, nodeTables, credentials, jobRules, refusals });
 
   // These reach a node's hardware, through its BMC or its agent.
-  const tasks = new NodeTasks(tracker);
+  const tasks = new NodeTasks(tracker, unsupportedAgents);
   const { power, powerTargets } = createPower({
     config,
     directory,
@@ -130,6 +131,7 @@ export function compose(config: Config, database: Database, options: ComposeOpti
     nodeTables,
     directory,
     tracker,
+    unsupportedAgents,
     credentials,
     jobRules,
     nodeChecks,
@@ -153,6 +155,7 @@ export function compose(config: Config, database: Database, options: ComposeOpti
     wipeOrders,
     oneTimeOrders,
     tracker,
+    unsupportedAgents,
     credentials,
     access,
     exchanges,
@@ -223,6 +226,7 @@ export function compose(config: Config, database: Database, options: ComposeOpti
     refusals,
     incidents,
     crashes,
+    unsupportedAgents,
     reportWatch: new ReportWatch(),
 
     recoveryHistory,

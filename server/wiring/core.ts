@@ -74,6 +74,7 @@ async function loadStoredState(core: CoreObjects): Promise<void> {
     await core.credentials.load();
     await core.tokenStore.load();
     await core.tracker.load();
+    await core.unsupportedAgents.load();
     await core.diskOwners.load();
     // The recovery history reads the tracker's phases, and the drains read the failures that the checks have loaded.
     await core.recoveryHistory.load();

@@ -70,6 +70,7 @@ export function powerCyclesDeps(core: Core, log: Log): PowerCyclesDeps {
     rulesOf: jobRules.of,
     // Wake-on-LAN can neither read nor cut the power.
     hasBmc: (node) => (power.driverOf(node) ?? "wol") !== "wol",
+    hasUnsupportedAgent: ({ id }) => core.unsupportedAgents.has(id),
     headProblem: () => headProblem(core),
     responding: (nodes) => responding(core, nodes),
     slurmRefusal: (node) => slurmRefusal(core, node),

@@ -25,6 +25,7 @@ type Deps = Pick<
   | "pair"
   | "searchPath"
   | "tracker"
+  | "unsupportedAgents"
 > & { log: Log };
 
 /** Creates the objects that distribute work over the running nodes. They refer to one another, so none can create the others. */
@@ -32,7 +33,7 @@ export function createWorkload(
   deps: Deps,
 ): Pick<UseCaseDeps, "slurm" | "registry" | "runningNodes" | "frontend"> {
   const { config, database, nodeTables, directory, tracker, credentials, jobRules, nodeChecks } = deps;
-  const { labDriver, pair, searchPath, log } = deps;
+  const { unsupportedAgents, labDriver, pair, searchPath, log } = deps;
   const name = headName(config);
   const slurm: SlurmCluster = new SlurmCluster({
     config,
@@ -48,8 +49,11 @@ export function createWorkload(
   const registry: Registry = new Registry({
     store: new TrustStore(database, nodeTables, (binding) => registry.restore(binding)),
     nodes: directory.nodes,
-    jobRules: (nodeId) => slurm.mexecRules(nodeId, jobRules.of(nodeId)),
-    inputs: () => [directory.revision(), jobRules.revision(), slurm.setup],
+    jobRules: (nodeId) => ({
+      ...slurm.mexecRules(nodeId, jobRules.of(nodeId)),
+      ...(unsupportedAgents.has(nodeId) && { blocked: true }),
+    }),
+    inputs: () => [directory.revision(), jobRules.revision(), slurm.setup, unsupportedAgents.revision()],
     groupsOf: ({ groups }) => joinedGroups(directory.lineage(groups)),
     backends: () => frontend.backendIds(),
     bootsLocally: (node) => bootsLocally(node, directory),

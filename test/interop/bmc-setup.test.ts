@@ -181,7 +181,7 @@ async function scene(t: TestContext) {
       nextTask,
       boot: (serial = "SN1") => {
         healthScene(core).reboot("n1");
-        return healthScene(core).report("n1", { takesTasks: true, hardware: { ...hardwareWith(), serial } });
+        return healthScene(core).report("n1", { hardware: { ...hardwareWith(), serial } });
       },
       /** Lets the head take a step that needs no node. */
       step: () => advance().then(() => bmcSetups.settled()),

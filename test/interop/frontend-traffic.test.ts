@@ -322,38 +322,3 @@ longTest(
     await rack.head.start({ groups: true });
   },
 );
-
-longTest(
-  "an HAProxy of release 0.5.0 is steered, and is reloaded only when it has no clients",
-  options,
-  async () => {
-    await rack.head.stop();
-    const servers = nodes.map(
-      (node, at) => `server ${node}_${at + 1}_10.77.0.1${at + 1} 10.77.0.1${at + 1}:8080 weight 100 check`,
-    );
-    const lines = [
-      "global",
-      "description 0123456789abcdef 443 80",
-      "listen service_web",
-      "mode http",
-      "balance leastconn",
-      "bind ipv6@:::80 v4v6",
-    ];
-    writeFileSync(join(rack.directory, "state/frontend/haproxy.cfg"), [...lines, ...servers, ""].join("\n"));
-    const waitForLayout = (handsOver: boolean): Promise<void> =>
-      until("the configuration is loaded", () =>
-        currentWorker()
-          .then(async (worker) => (await api.loadedConfig(worker)).handsOver === handsOver)
-          .catch(() => false),
-      );
-    await api.requestReload();
-    await waitForLayout(false);
-    await until("the other workers have exited", async () => (await api.workers()).oldWorkers.length === 0);
-    const post = await web.keepAlive();
-    await rack.head.start({ groups: true });
-    await rack.run("drain", "n[1-2]");
-    assert.deepEqual([await post(), await post(), await post("close")], ["n3", "n3", "n3"]);
-    await waitForLayout(true);
-    assert.equal(await web.get("/"), "n3");
-  },
-);

@@ -12,6 +12,6 @@ export function heartbeatChecks(port: number, status: StatusResponse, nowMs: num
   if (accepted > 0) return [ok(name, `arriving on UDP port ${port}`)];
   if (nowMs - status.startedAtMs < settleMs) return [];
   const detail = `none has arrived on UDP port ${port}, so nodes send full reports, which cost the head more`;
-  const fix = `allow UDP port ${port} in the firewall, and check that no other program uses it; reboot nodes that run the agent of an earlier release`;
+  const fix = `allow UDP port ${port} in the firewall, and check that no other program uses it`;
   return [warn(name, detail, fix)];
 }

@@ -143,11 +143,7 @@ function sendTask(deps: NodeRouteDeps, request: Request, response: Response): vo
   const { node } = authenticateAgent(deps, request);
   if (!deps.access.isNode(node, { address: clientAddress(request) }))
     throw refusal(deps, request, node, "a request for a task from another address than the node's");
-  const task = deps.nodeReports.task(
-    node,
-    isEncrypted(request),
-    checked(taskRequestSchema, request.body ?? {}),
-  );
+  const task = deps.nodeReports.task(node, isEncrypted(request), checked(taskRequestSchema, request.body));
   if (task === undefined) response.status(204).end();
   else response.json(task);
 }

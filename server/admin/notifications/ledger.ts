@@ -1,7 +1,6 @@
 import type { Log } from "../../base/lib/log.ts";
 import { byCause, type OpenProblem } from "../../state/problems/open-problem.ts";
 import type { ProblemRecord } from "../../state/store/problem-store.ts";
-import { underEarlierKeys } from "./earlier-release.ts";
 
 /** `elapsedMs` is monotonic. `wallMs` is only shown. */
 export type Time = { elapsedMs: number; wallMs: number };
@@ -26,7 +25,6 @@ type Entry = { record: ProblemRecord; seenMs: number; worstMs: number; presentMs
  */
 export class ProblemLedger {
   readonly #entries = new Map<string, Entry>();
-  readonly #covered = new Map<string, ReadonlySet<string>>();
   readonly #log: Log;
   readonly #onChange: (key: string) => void;
   #updatedMs: number;
@@ -47,9 +45,7 @@ export class ProblemLedger {
 
   /** `isUnknown` returns true if the absence of a problem proves nothing, as while its node boots. */
   update(sightings: readonly OpenProblem[], isUnknown: (record: ProblemRecord) => boolean, time: Time): void {
-    const current = new Map(
-      underEarlierKeys(sightings, this.#open(), this.#covered).map((each) => [each.key, each]),
-    );
+    const current = new Map(sightings.map((each) => [each.key, each]));
     for (const sighting of current.values()) this.#see(sighting, time);
     for (const [key, entry] of this.#entries) {
       if (current.has(key)) continue;
@@ -89,11 +85,7 @@ export class ProblemLedger {
 
   /** The consequences of a problem are not counted. */
   openCount(): number {
-    return byCause(this.#open()).length;
-  }
-
-  #open(): ProblemRecord[] {
-    return [...this.#entries.values()].filter(isOpen).map(({ record }) => record);
+    return byCause([...this.#entries.values()].filter(isOpen).map(({ record }) => record)).length;
   }
 
   #see(sighting: OpenProblem, { elapsedMs, wallMs }: Time): void {

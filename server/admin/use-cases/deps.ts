@@ -38,6 +38,7 @@ import type { BootAccessParts, Booting } from "../../netboot/boot/create.ts";
 import type { Power } from "../../nodes/power/create.ts";
 import type { Bmcs } from "../../nodes/bmc/create.ts";
 import type { OneTimeFiles } from "../../nodes/boot-once/files.ts";
+import type { UnsupportedAgents } from "../../netboot/tracker/unsupported-agents.ts";
 import type { NodeTasks } from "../../nodes/tasks/node-tasks.ts";
 import type { NetworkEvidence, NetworkQuestion } from "../../state/model/network-evidence.ts";
 import type { ReportWatch } from "./report-watch.ts";
@@ -100,6 +101,7 @@ type OtherDeps = {
   recoveryHistory: RecoveryHistory;
   tasks: NodeTasks;
   reportWatch: ReportWatch;
+  unsupportedAgents: UnsupportedAgents;
   slurm: SlurmCluster;
   liveUpdates: LiveUpdates;
   nextBoots: NextBoots;

@@ -11,7 +11,6 @@ import { type Clock, systemClock } from "../../base/lib/clock.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { BootEvent, Subject } from "../../state/model/boot-event.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
-import { upgradePhase, upgradeReport } from "../../state/model/older-agents.ts";
 import type { WipeOrders } from "../../state/store/wipe-orders.ts";
 import { Allowance } from "../../netboot/tracker/allowance.ts";
 import type { UseCaseDeps } from "./deps.ts";
@@ -70,8 +69,7 @@ export class NodeReportUseCases {
   }
 
   /** Records a phase. A node that waits for a mount or a check receives a pending reboot request, so that it can get corrected settings. */
-  phase(node: ClusterNode, received: PhaseReport): RebootWhen | undefined {
-    const report = upgradePhase(received);
+  phase(node: ClusterNode, report: PhaseReport): RebootWhen | undefined {
     const { tracker, jobRules } = this.#deps;
     if (report.phase === "waiting") {
       tracker.waiting(node, report.message ?? "an unknown cause", report.unlimitedWait);
@@ -102,8 +100,7 @@ export class NodeReportUseCases {
   }
 
   /** Records the report that a node has sent from `address`. */
-  async report(node: ClusterNode, received: NodeReport, address: string): Promise<Versions & Orders> {
-    const report = upgradeReport(received);
+  async report(node: ClusterNode, report: NodeReport, address: string): Promise<Versions & Orders> {
     const { tracker, storage, fastReboots, access, registry, reportWatch } = this.#deps;
     reportWatch.reported(node);
     if (fastReboots.absorbReport(node)) {

@@ -103,7 +103,10 @@ export class ProblemList {
     const { phase, phaseSinceMs } = tracker.stateOf(node);
     const problems =
       phase === "up" ? this.#whileUp(node) : [this.#absences.problemOf(node, nowMs) ?? []].flat();
-    problems.push(...this.#deps.reportWatch.problemsOf(node, phase, problems));
+    const oldAgent = this.#deps.unsupportedAgents.problemOf(node, phase);
+    if (oldAgent === undefined) problems.push(...this.#deps.reportWatch.problemsOf(node, phase, problems));
+    else if (phase === "up") problems.push(oldAgent);
+    else if (problems[0]?.kind === "lost") problems[0] = { ...problems[0], ...oldAgent };
     const nextBoot = this.#nextBootProblems.get(node.id);
     if (nextBoot !== undefined)
       problems.push({

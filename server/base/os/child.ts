@@ -117,7 +117,7 @@ async function startSurvivor(launch: Launch, survival: Survival, digest: string)
 /** Returns the process that a previous head has left running, and the digest that it was started with. */
 function findSurvivor(survival: Survival): { child: Child; digest: string | undefined } | undefined {
   const record = readRecord(survival.record);
-  const process = survival.findUnrecorded?.() ?? (record && recordedProcess(record));
+  const process = record && recordedProcess(record);
   if (process === undefined) return undefined;
   // Only the parent of a process is notified of its exit.
   const poll = async (): Child["exited"] => {

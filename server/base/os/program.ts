@@ -57,8 +57,6 @@ export type Survival = {
   logFile: string;
   /** Makes the process end with the head after all, and prevents its adoption. Another machine continues its work then. */
   endsWithHead?: boolean;
-  /** Finds a process that an earlier release started without a record. */
-  findUnrecorded?: () => ProcessIdentity | undefined;
 };
 
 export type Limits = {

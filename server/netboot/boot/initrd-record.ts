@@ -13,7 +13,7 @@ export function afterReport(
   { identifiers, nics }: Pick<Hardware, "identifiers" | "nics">,
   image: string | undefined,
 ): InitrdRecord | undefined {
-  // The agents of earlier releases report no identifiers.
+  // A machine that exceeds the limits reports no identifiers.
   if (identifiers === undefined) return undefined;
   const hardware = {
     cpus: sorted(identifiers.cpus),

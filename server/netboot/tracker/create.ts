@@ -6,16 +6,18 @@ import { IncidentLog } from "./incidents.ts";
 import { RefusalLog } from "./refusal-log.ts";
 import { StorageWatch } from "./storage-watch.ts";
 import { Tracker, type TrackerDeps } from "./tracker.ts";
+import { UnsupportedAgents } from "./unsupported-agents.ts";
+import type { ImageCatalog } from "../../state/model/image.ts";
 import type { Stores } from "../../state/store/stores.ts";
 
 type Deps = Pick<Stores, "database" | "nodeTables" | "bootStore"> &
-  Required<Pick<TrackerDeps, "directory" | "onOffered">> & { log: Log; retryLog: Log };
+  Required<Pick<TrackerDeps, "directory" | "onOffered">> & { catalog: ImageCatalog; log: Log; retryLog: Log };
 
 /** The tracker, and the objects that record events in it. */
 export type Tracking = ReturnType<typeof createTracking>;
 
 export function createTracking(deps: Deps) {
-  const { database, nodeTables, bootStore, directory, onOffered, log, retryLog } = deps;
+  const { database, nodeTables, bootStore, directory, catalog, onOffered, log, retryLog } = deps;
   const tracker = new Tracker({ directory, store: bootStore, onOffered, clock, log: retryLog });
   const { record } = tracker;
   const subjectOf = tracker.subjectOf.bind(tracker);
@@ -33,5 +35,6 @@ export function createTracking(deps: Deps) {
     elapsedMs,
     log: retryLog,
   });
-  return { tracker, storage, refusals, incidents, crashes };
+  const unsupportedAgents = new UnsupportedAgents({ directory, tracker, bootStore, catalog });
+  return { tracker, storage, refusals, incidents, crashes, unsupportedAgents };
 }

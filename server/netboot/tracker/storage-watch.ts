@@ -4,7 +4,6 @@ import type { Clock } from "../../base/lib/clock.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { Record as RecordEvent, Subject } from "../../state/model/boot-event.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
-import { upgradeStorage } from "../../state/model/older-agents.ts";
 import { storageChanges } from "./storage-changes.ts";
 import { isUnfinished, ownDisks, withVanishedDisks } from "./vanished-disks.ts";
 import type { NodeTable } from "../../state/store/node-table.ts";
@@ -42,9 +41,9 @@ export class StorageWatch {
       keptOnRemoval: "session",
       isCached: false,
       delayed: { delayMs: 1000, log: deps.log, failure: "cannot save the storage reports of nodes" },
-      onLoad: (nodeId, report) => this.#resume(nodeId, report),
+      onLoad: (nodeId, report) => void this.#states.set(nodeId, summarize(report)),
       onRemoval: (nodeId) => this.#states.delete(nodeId),
-      onReturn: (node, report) => report && this.#resume(node.id, report),
+      onReturn: (node, report) => report && void this.#states.set(node.id, summarize(report)),
     });
   }
 
@@ -79,14 +78,7 @@ export class StorageWatch {
     const state = this.#states.get(nodeId);
     if (state === undefined) return undefined;
     const report = await this.#reports.read(nodeId);
-    return (
-      report && { ...upgradeStorage(report), arrays: state.arrays, ...(state.root && { root: state.root }) }
-    );
-  }
-
-  /** Continues from a stored report, which an older agent may have sent. */
-  #resume(nodeId: number, report: StorageReport): void {
-    this.#states.set(nodeId, summarize(upgradeStorage(report)));
+    return report && { ...report, arrays: state.arrays, ...(state.root && { root: state.root }) };
   }
 }
 

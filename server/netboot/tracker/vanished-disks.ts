@@ -10,7 +10,7 @@ const reason = "it held data of this node, and is now missing or unreadable";
 
 /**
  * Names the disks that a node has lost and cannot name by itself. A node learns the members of an array from the remaining ones, so it
- * knows nothing about a single disk, or about an array that has lost all its disks. An older agent names no lost disk at all.
+ * knows nothing about a single disk, or about an array that has lost all its disks.
  */
 export function withVanishedDisks(
   report: StorageReport,

@@ -10,6 +10,7 @@ import {
 } from "../../../common/updates.ts";
 import type { BootPlan } from "../../netboot/boot/boot-plan.ts";
 import { recoveryArguments } from "../../netboot/boot/recovery-arguments.ts";
+import type { UnsupportedAgents } from "../../netboot/tracker/unsupported-agents.ts";
 import type { Config } from "../../state/config/config.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import { areSame, reconcile } from "../../base/lib/reconcile.ts";
@@ -33,6 +34,7 @@ export type LiveUpdateDeps = {
   directory: Directory;
   catalog: ImageCatalog;
   nodeFiles: NodeFiles;
+  unsupportedAgents: Pick<UnsupportedAgents, "has" | "forget">;
   planOf: (node: ClusterNode) => BootPlan;
   /** Returns the version (`name@version`) that a node fetched last. */
   bootedImage: (node: ClusterNode) => string | undefined;
@@ -48,7 +50,7 @@ type Wanted = { version?: string; boot?: BootDigests; secrets?: SecretFiles; err
 /** A node's latest result, with all that it was rendered from. */
 type Rendered = { wanted: Wanted; inputs: readonly unknown[]; dependencies?: Dependencies | undefined };
 
-/** `report` is undefined for an agent of a release without live updates. */
+/** `report` is undefined if the agent cannot read the record of its files. */
 type Tracked = { report: UpdatesReport | undefined; wanted: (node: ClusterNode) => Promise<Wanted> };
 
 /** A heartbeat waits no longer for its node's files to be rendered. The next one gets the result. */
@@ -113,8 +115,13 @@ export class LiveUpdates {
     if (report === undefined) return undefined;
     const value = tracked.wanted(node);
     const wanted =
-      this.#settled.get(value) ?? Promise.race([value, sleep(renderWaitMs, undefined, { ref: false })]);
-    return (await wanted)?.version;
+      this.#settled.get(value) ??
+      (await Promise.race([value, sleep(renderWaitMs, undefined, { ref: false })]));
+    const { unsupportedAgents } = this.#deps;
+    // A restored backup lacks the later boots, so the digest that the running agent reports takes precedence.
+    if (wanted?.boot !== undefined && wanted.boot["agent"] === report.boot["agent"])
+      unsupportedAgents.forget(node.id);
+    return unsupportedAgents.has(node.id) ? undefined : wanted?.version;
   }
 
   /** Returns a node's live files. @throws if the overlay cannot be rendered */
@@ -140,7 +147,8 @@ export class LiveUpdates {
     if (tracked === undefined || !this.tracks(node)) return undefined;
     const { report } = tracked;
     const { version, boot, errors } = await tracked.wanted(node);
-    if (report === undefined) return { behind: false, rebootFor: ["agent"], errors };
+    if (report === undefined || this.#deps.unsupportedAgents.has(node.id))
+      return { behind: false, rebootFor: ["agent"], errors };
     if (boot === undefined) return { behind: false, rebootFor: [], errors };
     const digests = { ...boot, ...this.#bootValues(node, plan) };
     const changed = Object.keys({ ...report.boot, ...digests })
@@ -149,11 +157,9 @@ export class LiveUpdates {
     return { behind: version !== report.version, rebootFor: changed, errors };
   }
 
-  /** Returns the secret files that a node should have, and whether it has all its files. Undefined if either is unknown. */
-  async secretFilesOf(node: ClusterNode): Promise<{ wanted: SecretFiles; hasAllFiles: boolean } | undefined> {
-    const tracked = this.#nodes.get(node.id);
-    const { version, secrets } = (await tracked?.wanted(node)) ?? {};
-    return secrets && { wanted: secrets, hasAllFiles: version === tracked?.report?.version };
+  /** Returns the secret files that a node should have, if they are known. */
+  async secretFilesOf(node: ClusterNode): Promise<SecretFiles | undefined> {
+    return (await this.#nodes.get(node.id)?.wanted(node))?.secrets;
   }
 
   /** After a change of the inventory, a node is rendered again only if the change has touched what its files were rendered from. */

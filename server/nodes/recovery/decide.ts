@@ -10,6 +10,8 @@ export type Facts = {
   attempts: number;
   rules: JobRules;
   hasBmc: boolean;
+  /** True if the node may still run an agent that the head does not understand, so that its silence proves nothing. */
+  hasUnsupportedAgent: boolean;
   /** The problem that keeps the head from hearing or booting nodes, if it has one. */
   headProblem: string | undefined;
   /** The number of absent nodes, including this one, that went away within `crowdMs` of it. */
@@ -63,6 +65,8 @@ export function patienceMs({
 export function decide(facts: Facts): Verdict {
   const { policy, absence, attempts, rules, headProblem } = facts;
   if (!facts.hasBmc) return { kind: "leave", reason: "it has no BMC" };
+  if (facts.hasUnsupportedAgent)
+    return { kind: "leave", reason: "its agent is too old for this head, so it may be running" };
   if (rules.drained !== undefined) return { kind: "leave", reason: "it is drained" };
   if (rules.rebooting !== undefined && !absence.isStalled)
     return { kind: "leave", reason: "a reboot was requested" };

@@ -35,6 +35,7 @@ export type PowerCyclesDeps = ResetsDeps & {
   phaseOf: (node: ClusterNode) => Phase;
   rulesOf: (nodeId: number) => JobRules;
   hasBmc: (node: ClusterNode) => boolean;
+  hasUnsupportedAgent: (node: ClusterNode) => boolean;
   headProblem: () => string | undefined;
   /** Returns the IDs of those nodes that respond on the network. */
   responding: (nodes: readonly ClusterNode[]) => Promise<ReadonlySet<number>>;
@@ -253,6 +254,7 @@ export class PowerCycles {
       attempts,
       rules: rulesOf(node.id),
       hasBmc: hasBmc(node),
+      hasUnsupportedAgent: this.#deps.hasUnsupportedAgent(node) && !isBeforeKernel(phase) && phase !== "down",
       headProblem,
       crowd,
       quietMs: history.nowMs - quietSinceMs,

@@ -107,7 +107,7 @@ export class FastRebootUseCases {
       await this.#fallBack(
         node,
         order.kexec === undefined
-          ? "its agent did not ask for the next kernel; the agent of an earlier release cannot"
+          ? "its agent did not ask for the next kernel"
           : "the next kernel was loaded, but the node did not come up with it",
       );
     }

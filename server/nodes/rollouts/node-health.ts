@@ -37,9 +37,6 @@ type Watched = {
   trying: { spentMs: number; checkedMs: number | undefined };
 };
 
-/** The agent of an earlier release did not look for these problems, so the first reboot after an upgrade can reveal old ones. */
-const kindsOfNewAgents: ReadonlySet<string> = new Set(["gpu", "disk-space", "clock"]);
-
 const newWatched = (): Watched => ({
   boots: new Set(),
   loadingMs: 0,
@@ -100,7 +97,6 @@ export class NodeHealth {
       bootId: tracker.stateOf(node).bootId,
       image: tracker.bootFactsOf(node).image,
       problems: this.#problemsOf(node).map(subjectOf),
-      ...(tracker.reportOf(node)?.pendingChecks !== undefined && { hadChecks: true }),
       ...(passed.length > 0 && { services: passed.map(({ name }) => name) }),
     };
   }
@@ -151,7 +147,7 @@ export class NodeHealth {
     const isNotStarted = ({ kind, subject }: Problem<NodeKind>): boolean =>
       kind === "array-failed" &&
       disks?.refusals.some((each) => each.kind === "array" && each.array === subject) === true;
-    // A check that only reports must not stop a rollout either. In the configuration of an earlier release, all built-in ones do that.
+    // A check that only reports must not stop a rollout either.
     const counts = ({ check }: Problem<NodeKind>): boolean =>
       check === undefined ||
       check === crashCheck ||
@@ -168,12 +164,9 @@ function subjectOf(problem: Problem<NodeKind>): string {
 }
 
 function isNew(problem: Problem<NodeKind>, before: WaveNode): boolean {
-  // A rollout that an earlier release has started stores some problems by their key or their text, and lists only the arrays of a lost disk.
-  const isKnown = [subjectOf(problem), ownKey(problem), problem.text].some((each) =>
-    before.problems.includes(each),
-  );
+  // The problem of its array stands for a lost member.
   const isMember = problem.kind === "disk-lost" && problem.check !== undefined;
-  return !isKnown && !isMember && (before.hadChecks === true || !kindsOfNewAgents.has(problem.kind));
+  return !isMember && !before.problems.includes(subjectOf(problem));
 }
 
 function serviceFailure(before: WaveNode, services: readonly ServiceNodes[]): string | undefined {

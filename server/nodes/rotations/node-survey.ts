@@ -2,6 +2,7 @@ import type { NodeReport } from "../../../common/contract.ts";
 import type { Clock } from "../../base/lib/clock.ts";
 import { pacer } from "../../base/lib/steps.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import { type UnsupportedAgents, unsupportedAgentText } from "../../netboot/tracker/unsupported-agents.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { stepIndex } from "../../state/model/phase.ts";
@@ -13,6 +14,7 @@ import type { Registry } from "../trust/registry.ts";
 export type SurveyDeps = {
   directory: Directory;
   tracker: Tracker;
+  unsupportedAgents: UnsupportedAgents;
   registry: Registry;
   liveUpdates: LiveUpdates;
   slurm: { hosts: () => ClusterNode[] };
@@ -21,19 +23,13 @@ export type SurveyDeps = {
 /** The nodes that have a secret or can take it, and the others by reason. */
 export type Survey = { current: string[]; behind: NodesBehind[] };
 
-type Subject = Pick<Rotation, "secret" | "nodeIds">;
+type Subject = Pick<Rotation, "secret">;
 type Cause = Omit<NodesBehind, "nodes">;
 
 const causes = {
   pending: { reason: "pending", message: "running, but no confirmation yet" },
-  earlierAgent: {
-    reason: "reboot-needed",
-    message: "the agent is from an earlier release and cannot take the secret; a reboot is needed",
-  },
-  unconfirmed: {
-    reason: "unconfirmed",
-    message: "the agent is from an earlier release; it takes the key, but does not confirm that",
-  },
+  unsupportedAgent: { reason: "reboot-needed", message: unsupportedAgentText },
+  noUpdates: { reason: "reboot-needed", message: "the node cannot take live updates; a reboot is needed" },
   lost: {
     reason: "lost",
     message: "lost; the old secret stays in use there until the node returns or boots",
@@ -54,36 +50,35 @@ export class NodeSurvey {
 
   /** Finds the nodes that could take a new secret now. */
   readiness(subject: Subject): Promise<Survey> {
-    return this.#survey(subject, async (node, isTarget) => {
+    return this.#survey(subject, async (node) => {
       const report = this.#deps.tracker.reportOf(node);
-      return this.#absence(node) ?? (report && this.#problemOf(subject.secret, report, isTarget));
+      return this.#absence(node) ?? (report && this.#problemOf(subject.secret, node, report));
     });
   }
 
   /** Finds the nodes that have what the head gives out now. None has it unless `isOffered`. */
   progress(subject: Subject, isOffered = true): Promise<Survey> {
-    return this.#survey(subject, async (node, isTarget) => {
+    return this.#survey(subject, async (node) => {
       const absence = this.#absence(node);
       if (absence !== undefined && absence !== causes.lost) return absence;
       const report = this.#deps.tracker.reportOf(node);
       if (report === undefined) return absence ?? causes.pending;
-      const problem = this.#problemOf(subject.secret, report, isTarget);
-      const canConfirm = isOffered && (problem === undefined || report.secrets !== undefined);
-      if (canConfirm && (await this.#isCurrent(subject.secret, node, report))) return undefined;
+      const problem = this.#problemOf(subject.secret, node, report);
+      if (isOffered && (await this.#isCurrent(subject.secret, node, report))) return undefined;
       return absence ?? problem ?? causes.pending;
     });
   }
 
   async #survey(
-    { secret, nodeIds }: Subject,
-    causeOf: (node: ClusterNode, isTarget: boolean) => Promise<Cause | undefined>,
+    { secret }: Subject,
+    causeOf: (node: ClusterNode) => Promise<Cause | undefined>,
   ): Promise<Survey> {
     const { directory, slurm } = this.#deps;
-    const [targets, pace] = [new Set(nodeIds), pacer()];
+    const pace = pacer();
     const current: string[] = [];
     const behind = new Map<Cause, string[]>(Object.values(causes).map((cause) => [cause, []]));
     for (const node of secret === "munge-key" ? slurm.hosts() : directory.nodes()) {
-      const cause = await causeOf(node, targets.has(node.id));
+      const cause = await causeOf(node);
       (cause === undefined ? current : behind.get(cause))?.push(node.name);
       await pace();
     }
@@ -100,12 +95,11 @@ export class NodeSurvey {
     return stepIndex(phase) >= 0 ? causes.booting : causes.off;
   }
 
-  /** Returns why a running node cannot take or confirm a secret. `isTarget` is true if its own host key is replaced. */
-  #problemOf(secret: RotatedSecret, { secrets, updates }: NodeReport, isTarget: boolean): Cause | undefined {
-    if (secret === "gossip-key") return secrets === undefined ? causes.unconfirmed : undefined;
-    if (secret === "authority") return secrets === undefined ? causes.earlierAgent : undefined;
-    // An earlier agent installs a host key like any other file, but would leave Dropbear with the old one.
-    return updates === undefined || (isTarget && secrets === undefined) ? causes.earlierAgent : undefined;
+  /** Returns why a running node cannot take a secret. */
+  #problemOf(secret: RotatedSecret, { id }: ClusterNode, { updates }: NodeReport): Cause | undefined {
+    if (this.#deps.unsupportedAgents.has(id)) return causes.unsupportedAgent;
+    const isFile = secret !== "gossip-key" && secret !== "authority";
+    return isFile && updates === undefined ? causes.noUpdates : undefined;
   }
 
   async #isCurrent(secret: RotatedSecret, node: ClusterNode, { secrets }: NodeReport): Promise<boolean> {
@@ -114,10 +108,8 @@ export class NodeSurvey {
       const field = secret === "authority" ? "authorities" : "gossipKeys";
       return secrets?.[field] === (await registry.secretVersions(this.#clock.nowMs()))[field];
     }
-    const files = await liveUpdates.secretFilesOf(node);
-    if (files === undefined) return false;
-    if (secrets === undefined) return files.hasAllFiles;
-    const { wanted } = files;
+    const wanted = await liveUpdates.secretFilesOf(node);
+    if (wanted === undefined || secrets === undefined) return false;
     return secret === "munge-key"
       ? secrets.mungeKey === wanted.mungeKey
       : secrets.hostKey === wanted.hostKey && secrets.knownHosts === wanted.knownHosts;

@@ -24,8 +24,6 @@ type Deps = StepDeps & SurveyDeps & { history: HistoryStore };
 export const stepLimits = {
   /** The head's own agent does not confirm a step. It checks for changes twice a second. */
   leastMs: 1500,
-  /** Agents of earlier releases do not confirm a gossip key. They fetch it after their next report. */
-  unconfirmedMs: 10_000,
   /** A forced rotation waits this long for nodes that could take the step. */
   forcedMs: 30_000,
   stalledMs: 120_000,
@@ -55,7 +53,7 @@ export class RotationUseCases {
     return this.#serially(async () => {
       const { nodeIds, removedIds, removedNames } = await this.#checkedTargets(request);
       const running = this.#sameRotation(secret, nodeIds);
-      const { current, behind } = await this.#survey.readiness({ secret, nodeIds });
+      const { current, behind } = await this.#survey.readiness({ secret });
       if (running === undefined && !force) refuseIfRebootsNeeded(secret, behind);
       const steps = this.#steps[secret];
       const continues = running !== undefined;
@@ -177,7 +175,6 @@ export class RotationUseCases {
     if (elapsedMs >= (this.#stepOf(rotation)?.longestMs ?? Infinity)) return true;
     if (elapsedMs < stepLimits.leastMs) return false;
     const reasons = new Set((await this.#survey.progress(rotation)).behind.map(({ reason }) => reason));
-    if (reasons.has("unconfirmed") && elapsedMs < stepLimits.unconfirmedMs) return false;
     if (rotation.force) return !reasons.has("pending") || elapsedMs >= stepLimits.forcedMs;
     return !reasons.has("pending") && !reasons.has("reboot-needed");
   }

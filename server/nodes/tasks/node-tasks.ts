@@ -1,7 +1,6 @@
 import { randomUUID } from "node:crypto";
 import {
   type AssignedTask,
-  firstTaskKinds,
   type Task,
   taskLimitMs,
   type TaskOutcome,
@@ -9,13 +8,12 @@ import {
   type TaskResult,
 } from "../../../common/tasks.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import { type UnsupportedAgents, unsupportedAgentText } from "../../netboot/tracker/unsupported-agents.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 
 /** An agent learns of a task with its next heartbeat, unless it is still running one that was cancelled. */
 const fetchLimitMs = 60_000;
 const resultLimitMs = taskLimitMs + 20_000;
-
-const olderAgent = "the node runs the agent of an earlier release; reboot it";
 
 type Entry = AssignedTask & {
   finish: (result: TaskResult) => void;
@@ -26,18 +24,22 @@ type Entry = AssignedTask & {
 /** Holds the tasks (common/tasks.ts) that wait for each node. They are only in memory, so a restart of the head cancels them. */
 export class NodeTasks {
   readonly #tracker: Pick<Tracker, "stateOf" | "reportOf">;
+  readonly #unsupportedAgents: Pick<UnsupportedAgents, "has">;
   readonly #queues = new Map<number, Entry[]>();
 
-  constructor(tracker: Pick<Tracker, "stateOf" | "reportOf">) {
+  constructor(
+    tracker: Pick<Tracker, "stateOf" | "reportOf">,
+    unsupportedAgents: Pick<UnsupportedAgents, "has">,
+  ) {
+    this.#unsupportedAgents = unsupportedAgents;
     this.#tracker = tracker;
   }
 
   /** Returns why a node cannot run a task now. */
   refusal(node: ClusterNode): string | undefined {
     if (this.#tracker.stateOf(node).phase !== "up") return "the node is not up";
-    const report = this.#tracker.reportOf(node);
-    if (report === undefined) return "the node has not sent a report yet";
-    return report.takesTasks ? undefined : olderAgent;
+    if (this.#unsupportedAgents.has(node.id)) return unsupportedAgentText;
+    return this.#tracker.reportOf(node) === undefined ? "the node has not sent a report yet" : undefined;
   }
 
   /** Runs a task after the node's earlier ones. Never rejects. */
@@ -71,15 +73,11 @@ export class NodeTasks {
   }
 
   /** Returns the task for a node that asks for it. A task with a secret fails unless the request `isEncrypted`. */
-  fetch(
-    { id: nodeId }: ClusterNode,
-    isEncrypted: boolean,
-    { kinds = firstTaskKinds }: TaskRequest = {},
-  ): AssignedTask | undefined {
+  fetch({ id: nodeId }: ClusterNode, isEncrypted: boolean, { kinds }: TaskRequest): AssignedTask | undefined {
     const entry = this.#queues.get(nodeId)?.[0];
     if (entry === undefined) return undefined;
     if (!kinds.includes(entry.task.kind)) {
-      entry.finish({ error: olderAgent });
+      entry.finish({ error: "its agent does not know this task; reboot the node" });
       return undefined;
     }
     if (entry.task.kind === "bmc" && !isEncrypted) {

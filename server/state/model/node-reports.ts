@@ -331,7 +331,7 @@ export const incidentBatchSchema: z.ZodType<IncidentBatch> = z.object({
 });
 
 export const taskRequestSchema: z.ZodType<TaskRequest> = z.object({
-  kinds: z.array(word).max(64).exactOptional(),
+  kinds: z.array(word).max(64),
 });
 
 const cableResult = z.object({
@@ -377,7 +377,6 @@ export const nodeReportSchema: z.ZodType<NodeReport> = z.object({
       authorities: word.exactOptional(),
     })
     .exactOptional(),
-  takesTasks: z.literal(true).exactOptional(),
   storage: storageReportSchema.exactOptional(),
   jobs: z
     .object({

@@ -12,8 +12,6 @@ export type WaveNode = {
   image: string | undefined;
   /** The subjects of its problems. They do not count against the new boot. */
   problems: readonly string[];
-  /** Set if its agent ran health checks. Otherwise a problem that only they find may be an old one. */
-  hadChecks?: true;
   /** The HTTP services whose health check it passed. It must pass them again. */
   services?: readonly string[];
 };

@@ -46,6 +46,10 @@ export const foundKinds = {
     meaning: "A running node has not installed a live update for two minutes",
     remedy: "provision logs NODE    (a reboot also installs the files)",
   },
+  "old-agent": {
+    meaning: "A running node has an agent that is too old for the head, and gets no updates, tasks or jobs",
+    remedy: "provision reboot NODE",
+  },
   "next-boot": {
     meaning: "A node's next boot would fail",
     remedy: "provision render NODE    (shows whether the error is corrected)",

@@ -97,7 +97,6 @@ function arrayProblems(
   }));
   // Replacing a disk always stops a RAID 0.
   if (isDown(array)) problems.unshift({ ...problem, kind: "array-failed", losesData: level !== 0 });
-  // An older agent reports a degraded array as `checking` during a scrub.
   else if (working < devices || state === "degraded" || state === "rebuilding")
     problems.unshift({ ...problem, kind: "array-degraded", severity: devices - working });
   else if (reasons.length + lost.length > 0) problems.unshift({ ...problem, kind: "array-incomplete" });

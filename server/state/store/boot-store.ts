@@ -10,7 +10,6 @@ import { type Milestone, milestoneKinds } from "../model/incident.ts";
 import type { RelayPort, Uuid } from "../model/machine-identity.ts";
 import type { DiscoveredMachine } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
-import { upgradeHardware } from "../model/older-agents.ts";
 import type { Database } from "./database.ts";
 import { pagesOf, rowsPerPage } from "./pages.ts";
 import { insertInto, onConflict, type SqlValue, upsertInto } from "./statements.ts";
@@ -57,10 +56,9 @@ const lastFirmware = ofLastEvent(
     (select 1 from boot_events as fetched where fetched.boot_id = own.id and fetched.kind = 'loader'), ' rom', '')`,
   "kind = 'offered' and json_valid(event) and event ->> 'client' <> 'system'",
 );
-/** Releases before 0.7.0 did not store their version. A boot from before the first migration of 0.6.0 counts as one of 0.5.0. */
+/** A boot that was stored without its release is older than all others. */
 const lastRelease = ofLastEvent(
-  `coalesce(event ->> 'release', iif(at_ms < (select unixepoch(timestamp, 'subsec') * 1000
-    from kysely_migration where name = '0025-node-nics'), '0.5.0', '0.6.0'))`,
+  "coalesce(event ->> 'release', '0')",
   "kind = 'overlay' and json_valid(event)",
 );
 
@@ -125,8 +123,7 @@ export class BootStore {
         .selectAll()
         .where("node_id", "in", ids)
         .execute();
-      for (const row of rows)
-        found.set(row.node_id, upgradeHardware(this.#database.parse(row.hardware) as Hardware));
+      for (const row of rows) found.set(row.node_id, this.#database.parse(row.hardware) as Hardware);
     }
     return found;
   }

@@ -1,10 +1,9 @@
 import { inBatches } from "../../base/lib/steps.ts";
 import type { OpenProblem } from "../problems/open-problem.ts";
-import { upgradeStoredProblem } from "../model/older-agents.ts";
 import type { Database } from "./database.ts";
 import { upsertInto } from "./statements.ts";
 
-/** A problem as the notifications know it. Release 0.6.0 stored no kind, subject or remedy. */
+/** A problem as the notifications know it. A stored record may lack the kind, the subject and the remedy. */
 export type ProblemRecord = Pick<OpenProblem, "key" | "text"> &
   Partial<OpenProblem> & {
     startedAtMs: number;
@@ -26,9 +25,7 @@ export class ProblemStore {
 
   async all(): Promise<ProblemRecord[]> {
     const query = this.#database.db.selectFrom("settings").select("value").where("key", "like", `${prefix}%`);
-    return (await query.execute()).map(({ value }) =>
-      upgradeStoredProblem(this.#database.parse(value) as ProblemRecord),
-    );
+    return (await query.execute()).map(({ value }) => this.#database.parse(value) as ProblemRecord);
   }
 
   /** Undefined deletes a record. */

@@ -133,11 +133,6 @@ export class Frontend {
     return this.#select().ids;
   }
 
-  /** Returns true if HAProxy still has the configuration that a release before 0.6.0 gave it. */
-  hasOldConfiguration(): boolean {
-    return this.#observed?.config.handsOver === false;
-  }
-
   status(): ComponentReport {
     const services = this.#describe();
     const { pid, supervisor } = this.#haproxy;
@@ -145,10 +140,6 @@ export class Frontend {
       const up = backends.filter(({ state }) => state === "up" || state === "busy").length;
       return `${name} on ${listen}: ${problem ?? `${up} of ${backends.length} backends up`}`;
     });
-    if (this.hasOldConfiguration())
-      summaries.push(
-        "HAProxy keeps the previous release's configuration until it has no clients or a service changes",
-      );
     const isHealthy = services.every(({ state, problem }) => problem === undefined && state !== "down");
     const absent = isHealthy ? "starting" : "failed";
     return {

@@ -27,13 +27,12 @@ export type WorkerAccount = { uid: number; gid: number };
 export type LoadedConfig = {
   digest: string;
   ports: readonly number[];
-  /** False for a configuration of release 0.5.0 or earlier. It has only the `service` proxies, and a reload closes its idle connections. */
-  handsOver: boolean;
 };
 
 /** The workers' root directory. It holds only the sockets through which old workers pass requests to the current one. */
 export const chrootDirectory = "handover";
 
+/** Running processes report a digest with this prefix, so another one would cause a reload. */
 const digestPrefix = "v2-";
 
 /** How long a WebSocket or an event stream may be silent, unless the service's timeout is longer. */
@@ -96,7 +95,7 @@ export function configDigest(listeners: readonly Listener[], account: WorkerAcco
 /** Parses the `description` that `renderConfig` sets. A head that adopts HAProxy learns from it what is loaded. */
 export function parseDescription(text: string): LoadedConfig {
   const [digest = "", ...ports] = text.split(" ");
-  return { digest, ports: ports.map(Number), handsOver: digest.startsWith(digestPrefix) };
+  return { digest, ports: ports.map(Number) };
 }
 
 /** Without an `account`, HAProxy keeps the head's user. */

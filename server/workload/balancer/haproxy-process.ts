@@ -45,6 +45,8 @@ export function haproxyProgram(
       const program = requireHaproxy(searchPath);
       createChroot();
       renameSync(await checkConfig(program, directory, render()), file);
+      // A process whose record is lost would share the ports with the new one.
+      await stopHaproxy(directory);
       rmSync(join(directory, pidFile), { force: true });
       const socket = `unix@${masterSocket},mode,600`;
       return { file: program, args: ["-W", "-C", directory, "-f", configFile, "-p", pidFile, "-S", socket] };
@@ -67,12 +69,7 @@ export function haproxyProgram(
         );
       },
     },
-    outlivesHead: {
-      record: join(directory, "child.json"),
-      logFile,
-      endsWithHead,
-      findUnrecorded: () => findHaproxy(directory),
-    },
+    outlivesHead: { record: join(directory, "child.json"), logFile, endsWithHead },
     explainExit: alertsIn,
     limits: { startMs: loadMs, hangMs: loadMs, stopMs },
   };

@@ -1,5 +1,4 @@
 import { join } from "node:path";
-import { isDeepStrictEqual } from "node:util";
 import type { Config } from "../../state/config/config.ts";
 import { messageOf, type ValidationError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
@@ -176,7 +175,7 @@ export class Haproxy {
       problems = resolved.problems;
       this.#certificateProblems = resolved.certificateProblems;
       if (observed === undefined && resolved.listeners.length === 0) await this.supervisor.stop();
-      else await this.#load(resolved.listeners, (name) => serversOf(name, observed?.servers ?? []), observed);
+      else await this.#load(resolved.listeners, (name) => serversOf(name, observed?.servers ?? []));
     } catch (error) {
       if (observed !== undefined) this.listeners = this.#listeners.lastGood();
       for (const { name } of services) problems.set(name, problems.get(name) ?? messageOf(error));
@@ -189,15 +188,8 @@ export class Haproxy {
   async #load(
     listeners: readonly Listener[],
     serversOf: (service: string) => readonly ServerEntry[],
-    observed?: Observation,
   ): Promise<void> {
-    const config = configOf(listeners, serversOf);
-    // Such a worker would close its idle connections, so an upgrade alone reloads it only while it has no clients.
-    const isPostponed =
-      observed?.config.handsOver === false &&
-      isDeepStrictEqual(listeners, this.#listeners.lastGood()) &&
-      (await this.api.hasClients(observed.worker));
-    await this.supervisor.apply(isPostponed ? { ...config, digest: observed.config.digest } : config);
+    await this.supervisor.apply(configOf(listeners, serversOf));
     const { rejection } = this.supervisor.status();
     if (rejection !== undefined) throw new Error(`HAProxy keeps its previous configuration: ${rejection}`);
   }

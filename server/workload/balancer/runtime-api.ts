@@ -68,11 +68,6 @@ export class RuntimeApi {
     return withCopies(parseServers(await this.command(worker, "show stat -1 4 -1")));
   }
 
-  /** Returns true if any client is connected, even an idle one. */
-  async hasClients(worker: number): Promise<boolean> {
-    return !/^CurrConns: 0$/m.test(await this.command(worker, "show info"));
-  }
-
   /** Closes the requests and upgraded connections of the selected servers one by one, which also works in an old worker. */
   async closeStreams(worker: number, selects: (server: string) => boolean): Promise<void> {
     const streams = (await this.command(worker, "show sess")).matchAll(/^(0x[0-9a-f]+): .* srv=(\S+_\S+) /gm);

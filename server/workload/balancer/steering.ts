@@ -27,13 +27,11 @@ export class Steering {
     plans: readonly Plan[],
     isEvicted: (nodeId: number) => boolean,
   ): Promise<void> {
-    const { worker, config } = observed;
+    const { worker } = observed;
     for (const { listener, backends, running } of plans) {
-      if (config.handsOver) {
-        await this.#renewQuota(worker, listener.name, running);
-        // These commands come first, because a node counts as drained once its main server has no weight.
-        await this.#send(worker, leastconnCommands(listener, backends, running));
-      }
+      await this.#renewQuota(worker, listener.name, running);
+      // These commands come first, because a node counts as drained once its main server has no weight.
+      await this.#send(worker, leastconnCommands(listener, backends, running));
       await this.#send(worker, runtimeCommands(listener, backends, running));
     }
     const lost = this.#lostNodes.among(suspectsOf(observed, plans));

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { chmodSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { TestContext } from "node:test";
@@ -18,8 +18,7 @@ type Expectations = {
   checked?: readonly ("munged" | "listener")[];
   /** The status message for the driver's broken configuration. */
   failure: RegExp;
-  /** Present if the program outlives the head. Changes the state directory to what release 0.2.0 leaves. */
-  toFormerRelease?: (directory: string) => void;
+  outlivesHead?: true;
 };
 
 const programs = {
@@ -27,26 +26,13 @@ const programs = {
     port: 2049,
     hasHealthCheck: true,
     failure: /192\.0\.2\.1 is not an address of this machine/,
-    toFormerRelease: (directory) => {
-      const file = join(directory, "nfs/child.json");
-      const { digest, command, process } = JSON.parse(readFileSync(file, "utf8"));
-      const { pid, startTicks } = process;
-      const { file: program, args } = command;
-      const record = {
-        backend: "ganesha",
-        digest,
-        command: { file: program, args },
-        process: { pid, startTicks },
-      };
-      writeFileSync(file, JSON.stringify(record));
-    },
+    outlivesHead: true,
   },
   haproxy: {
     port: 80,
     hasHealthCheck: true,
     failure: /HAProxy died .*cannot bind socket/,
-    // That release has only haproxy.pid.
-    toFormerRelease: (directory) => rmSync(join(directory, "frontend/child.json")),
+    outlivesHead: true,
   },
   chronyd: { port: 123, hasHealthCheck: true, failure: /chronyd died \(exit status 1: .*allow directive/ },
   slurm: {
@@ -103,7 +89,7 @@ function startHead(namespace: string, settings: DriverSettings) {
 
 /** Runs the tests that every supervised program must pass, with its real declaration in a new network namespace. */
 export async function testSupervision(t: TestContext, name: ProgramName, slurmRoot?: string): Promise<void> {
-  const { port, hasHealthCheck, checked = [], failure, toFormerRelease }: Expectations = programs[name];
+  const { port, hasHealthCheck, checked = [], failure, outlivesHead }: Expectations = programs[name];
   const namespace = `provision-supervised-${name}-${process.pid}`;
   await run(["ip", "netns", "add", namespace]);
   t.after(async () => {
@@ -177,7 +163,7 @@ export async function testSupervision(t: TestContext, name: ProgramName, slurmRo
     }
   }
 
-  if (toFormerRelease === undefined) {
+  if (outlivesHead === undefined) {
     await t.test("ends with a head that is killed", async () => {
       await head.kill();
       await until("no process is left", isEmpty);
@@ -185,21 +171,18 @@ export async function testSupervision(t: TestContext, name: ProgramName, slurmRo
       await newProcessRuns();
     });
   } else {
-    await t.test("outlives a head that is killed, and is adopted by the next", async () => {
-      await head.kill();
-      await adopts();
-    });
-
-    await t.test("is adopted from release 0.2.0, and restarted when it then exits", async () => {
-      await head.kill();
-      toFormerRelease(settings.directory);
-      await adopts();
-      signal("SIGKILL");
-      assert.match(
-        (await newProcessRuns()).lastExit?.description ?? "",
-        /a previous head process started it/,
-      );
-    });
+    await t.test(
+      "outlives a head that is killed, is adopted by the next, and is restarted when it then exits",
+      async () => {
+        await head.kill();
+        await adopts();
+        signal("SIGKILL");
+        assert.match(
+          (await newProcessRuns()).lastExit?.description ?? "",
+          /a previous head process started it/,
+        );
+      },
+    );
   }
 
   await t.test("leaves no process when it is stopped", async () => {

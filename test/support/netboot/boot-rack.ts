@@ -262,7 +262,7 @@ export async function openBootRack(
     elapsedMs,
     log: silentLog,
   });
-  const tasks = new NodeTasks(tracker);
+  const tasks = new NodeTasks(tracker, new Set());
   const reportWatch = new ReportWatch();
   const nodeReports = new NodeReportUseCases(
     {

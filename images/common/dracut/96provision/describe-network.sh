@@ -145,7 +145,7 @@ omit_port() {
     free_name "$1"
 }
 
-# offer_port NAME ADDRESS NUMBER: reports a NIC that is in doubt. Heads before 0.7.0 read the start of the message.
+# offer_port NAME ADDRESS NUMBER: reports a NIC that is in doubt.
 offer_port() {
     mkdir -p "$RUN/provision/problems"
     printf 'nic\t%s\t%s\t%s\n' "$1" "port $3 at $2 is not used, because the machine's NICs have changed and its cable may lead to another network" \

@@ -4,7 +4,7 @@ import { dryRun, flag, list, named, number, optionalNumber, optionalText, text, 
 
 const nodesBehind = z.strictObject({
   reason: z
-    .enum(["pending", "reboot-needed", "unconfirmed", "lost", "booting", "off"])
+    .enum(["pending", "reboot-needed", "lost", "booting", "off"])
     .describe("A rotation waits only for nodes that are `pending` or `reboot-needed`."),
   message: text.describe("The reason in words."),
   nodes: texts,

@@ -35,6 +35,7 @@ import * as siteFiles from "./0026-site-files.ts";
 import * as nodeNotes from "./0027-node-notes.ts";
 import * as omittedArguments from "./0028-omitted-arguments.ts";
 import { contentsByDigest } from "./0029-contents.ts";
+import * as factsAsFields from "./0030-facts-as-fields.ts";
 
 function migrationsOf(stateDirectory: string, isHistoryIntact = true): Record<string, Migration> {
   return {
@@ -67,6 +68,7 @@ function migrationsOf(stateDirectory: string, isHistoryIntact = true): Record<st
     "0027-node-notes": nodeNotes,
     "0028-omitted-arguments": omittedArguments,
     "0029-contents": contentsByDigest(isHistoryIntact),
+    "0030-facts-as-fields": factsAsFields,
   };
 }
 

@@ -3,6 +3,7 @@ import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { test, type TestContext } from "node:test";
 import { installedFile } from "../../../../common/updates.ts";
 import { upgradeChecks } from "../../../../server/admin/upgrade/doctor.ts";
+import { oldestAgentRelease } from "../../../../server/netboot/tracker/unsupported-agents.ts";
 import { provisionVersion } from "../../../../server/paths.ts";
 import { loadConfig } from "../../../../server/state/config/load.ts";
 import type { Core } from "../../../../server/wiring/core.ts";
@@ -13,16 +14,8 @@ import { provision } from "../../cli/in-process.ts";
 
 const cluster = `version: 1
 nodes:
-  n1:
-    macs: ["02:00:00:00:00:01"]
-    ip: 10.9.0.11
-    settings: { disks: { d: { bus: scsi, count: 3 } }, arrays: { safe: { level: 5, disks: [d] } } }
-  n2:
-    macs: ["02:00:00:00:00:02"]
-    ip: 10.9.0.12
-    settings:
-      interfaces: { lan0: { card: onboard, port: 1 }, lan1: { card: onboard, port: 2 } }
-      bonds: { bond0: { pairs: [[lan0, lan1]], options: { arp_interval: 500 }, addresses: [dhcp] } }
+  n1: { macs: ["02:00:00:00:00:01"], ip: 10.9.0.11 }
+  n2: { macs: ["02:00:00:00:00:02"], ip: 10.9.0.12 }
   n3: { macs: ["02:00:00:00:00:03"], ip: 10.9.0.13 }
 `;
 
@@ -48,7 +41,7 @@ async function boot(core: Core, name: string, fields = {}) {
 const stepsOf = async (core: Core) =>
   (await core.useCases.upgrade.steps()).map(({ name, hint }) => `${name}: ${hint}`);
 
-/** Returns a head on which n1 and n2 have booted, with their boots stored as `release` did. */
+/** Returns a head on which n1 and n2 have booted, with the SQL value `release` as the release of their boots. */
 async function upgradedFrom(t: TestContext, release: string) {
   const head = offlineHead(t);
   addVersion(loadConfig(head.config).imageStore, "debian-13", 1, "current");
@@ -57,21 +50,24 @@ async function upgradedFrom(t: TestContext, release: string) {
     for (const name of ["n1", "n2"]) await boot(core, name);
     assert.deepEqual(await stepsOf(core), []);
   });
-  const earlierMs = release === "0.5.0" ? 86_400_000 : 0;
-  const event =
-    release === "0.7.0" ? "json_replace(event, '$.release', '0.7.0')" : "json_remove(event, '$.release')";
-  editDatabase(head.database, `UPDATE boot_events SET event = ${event}, at_ms = at_ms - ${earlierMs}`);
+  editDatabase(head.database, `UPDATE boot_events SET event = json_replace(event, '$.release', ${release})`);
   return head;
 }
 
-test("the steps after 0.5.0 name their nodes, and end with the reboot and the parity check", async (t) => {
-  const head = await upgradedFrom(t, "0.5.0");
-  const { stdout } = await provision(["doctor", "--config", head.config]);
-  assert.match(stdout, /^! +unchecked parity +RAID 5 or 6 on n1 may have wrong parity/m);
-  assert.match(
-    stdout,
-    /^! +old agents .*\n.*migratable jobs.*\n +try: provision reboot 'n\[1-2\]' --batch 10%$/m,
+const problemsOf = async (core: Core) =>
+  (await core.useCases.problems.all()).map(({ node, kind, remedy }) => `${node} ${kind}: ${remedy}`);
+
+const blockedIn = async (core: Core) =>
+  (await core.registry.membership(Date.now())).members.flatMap(({ id, name, guests }) =>
+    id === 0 || guests ? [] : name,
   );
+
+const oldest = `'${oldestAgentRelease}'`;
+
+test("the steps name their nodes, and end with the reboot and the parity check", async (t) => {
+  const head = await upgradedFrom(t, oldest);
+  const { stdout } = await provision(["doctor", "--config", head.config]);
+  assert.match(stdout, /^! +old agents .*\n +try: provision reboot 'n\[1-2\]' --batch 10%$/m);
   await head.withCore(async (core) => {
     const storage = (array: object) => ({
       storage: {
@@ -82,11 +78,9 @@ test("the steps after 0.5.0 name their nodes, and end with the reboot and the pa
         done: [],
       },
     });
+    assert.deepEqual([await problemsOf(core), await blockedIn(core)], [[], []]);
     core.tracker.record({ kind: "stopping", ...subjectOf(core, "n1") });
-    assert.match(
-      (await stepsOf(core)).join("\n"),
-      /^unchecked parity: boot n1 .*\nold agents: provision reboot 'n2' .*$/,
-    );
+    assert.deepEqual(await stepsOf(core), ["old agents: provision reboot 'n2' --batch 10%"]);
     await boot(core, "n1", storage({ state: "checking", isUnchecked: true }));
     await boot(core, "n2");
     assert.match(
@@ -99,21 +93,28 @@ test("the steps after 0.5.0 name their nodes, and end with the reboot and the pa
   assert.deepEqual(await head.withCore(stepsOf), []);
 });
 
-test("the steps after 0.6.0 name ARP bonds, but no parity", async (t) => {
-  const head = await upgradedFrom(t, "0.6.0");
-  assert.deepEqual(await head.withCore(stepsOf), [
-    "old bond guards: provision reboot 'n2' --batch 10%",
-    "old agents: provision reboot 'n[1-2]' --batch 10%",
-  ]);
-});
-
-test("the only step after 0.7.0 is the reboot", async (t) => {
-  const head = await upgradedFrom(t, "0.7.0");
-  assert.deepEqual(await head.withCore(stepsOf), ["old agents: provision reboot 'n[1-2]' --batch 10%"]);
-});
+for (const release of ["'0.7.0'", "null"]) {
+  test(`an agent of the release ${release} is one problem, and gets no files, jobs or tasks until it boots`, async (t) => {
+    const head = await upgradedFrom(t, release);
+    await head.withCore(async (core) => {
+      const report = () =>
+        healthScene(core).report("n1", { updates: { version: "old", boot: { agent: "old" } } });
+      await core.liveUpdates.reported(core.directory.byName("n1"), undefined);
+      await core.liveUpdates.secretFilesOf(core.directory.byName("n1"));
+      assert.equal((await report()).filesVersion, undefined);
+      await boot(core, "n2");
+      assert.deepEqual(await problemsOf(core), ["n1 old-agent: provision reboot n1"]);
+      assert.deepEqual(await blockedIn(core), ["n1"]);
+      assert.match(core.tasks.refusal(core.directory.byName("n1")), /too old/);
+      await boot(core, "n1");
+      assert.deepEqual([await problemsOf(core), await blockedIn(core)], [[], []]);
+      assert.notEqual((await report()).filesVersion, undefined);
+    });
+  });
+}
 
 test("a node that reports the current agent needs no reboot, although a restored backup has its earlier boot", async (t) => {
-  const head = await upgradedFrom(t, "0.5.0");
+  const head = await upgradedFrom(t, "null");
   await head.withCore(async (core) => {
     for (const [name, changes] of [
       ["n1", {}],
@@ -126,6 +127,10 @@ test("a node that reports the current agent needs no reboot, although a restored
       });
     }
     assert.deepEqual(await stepsOf(core), ["old agents: provision reboot 'n2' --batch 10%"]);
+    await healthScene(core).report("n1", {
+      updates: core.tracker.reportOf(core.directory.byName("n1")).updates,
+    });
+    assert.deepEqual(await blockedIn(core), ["n2"]);
   });
 });
 

@@ -124,6 +124,12 @@ const heartbeats =
 const cases = {
   unreported: heartbeats({}, 49),
   "files-behind": heartbeats({ updates: { version: "old", boot: {} } }, 50),
+  "old-agent": async ({ core, nodeOf }, t) => {
+    const releases = new Map([[nodeOf("n1").id, "0.7.0"]]);
+    t.mock.method(core.bootStore, "agentReleases", async () => releases);
+    await core.unsupportedAgents.load();
+    return () => core.unsupportedAgents.forget(nodeOf("n1").id);
+  },
   "shared-space": returned("shared", "shared-space"),
   "api-certificate": returned("listener", "api-certificate"),
   ...Object.fromEntries(Object.keys(reportedKinds).map((kind) => [kind, agentReports(kind)])),

@@ -3,21 +3,8 @@ import { test } from "node:test";
 import { filterNodes } from "../../../../server/admin/dashboard/node-filter.ts";
 import { attention } from "../../../../server/admin/dashboard/pages/attention.ts";
 import { problemChecks } from "../../../../server/admin/doctor/problem-checks.ts";
-import { reportOf } from "../../../../server/state/problems/component-report.ts";
 import { slurmStatus } from "../../../../server/workload/slurm/findings.ts";
 import { problemScene } from "./problem-scene.ts";
-
-const listing = (name, kind, subjects, fields = () => ({})) => ({
-  name,
-  status: () =>
-    reportOf(
-      name,
-      subjects.map((subject) => ({ kind, subject, text: `${subject} has a problem`, ...fields() })),
-    ),
-});
-
-/** Returns a record as release 0.6.0 stores it after its message. */
-const earlier = (key, text) => ({ key, text, severity: 0, startedAtMs: 1, sent: 0 });
 
 test("Slurm's pause for a new key fails neither status --check nor doctor", async (t) => {
   const { core, use, check } = await problemScene(t);
@@ -29,52 +16,6 @@ test("Slurm's pause for a new key fails neither status --check nor doctor", asyn
   assert.deepEqual(problemChecks(await core.useCases.status.get()), []);
   supervisor.isPaused = false;
   assert.equal((await check()).status, 1);
-});
-
-test("the end of a problem of 0.6.0 is not taken for that of a later one of its service", async (t) => {
-  const { use, message, restore } = await problemScene(t);
-  const down = ["10.9.0.5:80"];
-  await use(listing("caches", "rack-cache", down));
-  restore([earlier("head caches", "service caches degraded: 1 of 2 working; 10.9.0.5:80 has a problem")]);
-  down.push("10.9.0.6:80");
-  assert.equal((await message()).started.length, 1);
-  down.shift();
-  const { ended } = await message();
-  assert.equal(ended.length, 1);
-  assert.match(ended[0].text, /10\.9\.0\.5/);
-});
-
-test("an upgrade does not announce problems again that 0.6.0 has only counted", async (t) => {
-  const { use, message, restore } = await problemScene(t);
-  const failed = ["n1", "n2"];
-  await use(listing("bmc-setup", "bmc-setup", failed));
-  restore([earlier("head bmc-setup", "service bmc-setup degraded: 2 failed; see provision bmc status all")]);
-  assert.equal(await message(), undefined);
-  failed.unshift("n0");
-  assert.partialDeepStrictEqual(await message(), { started: [{ subject: "n0" }], open: 2 });
-  failed.pop();
-  assert.equal(await message(), undefined);
-});
-
-test("a problem of 0.6.0 that gets worse is sent once, and does not end", async (t) => {
-  const { use, message, restore } = await problemScene(t);
-  let severity = 0;
-  await use(listing("frontend", "certificate", ["web"], () => ({ severity })));
-  restore([earlier("service web certificate", "the certificate of the service web expires")]);
-  assert.equal(await message(), undefined);
-  severity = 1;
-  const { started, ended } = await message();
-  assert.deepEqual([started.length, ended.length], [1, 0]);
-  assert.equal(await message(), undefined);
-});
-
-test("a problem that 0.6.0 could not send is sent once, and does not end", async (t) => {
-  const { use, message, restore } = await problemScene(t);
-  await use(listing("caches", "rack-cache", ["10.9.0.5:80"]));
-  restore([{ ...earlier("head caches", "service caches degraded: 10.9.0.5:80"), sent: undefined }]);
-  const { started, ended } = await message();
-  assert.deepEqual([started.length, ended.length], [1, 0]);
-  assert.equal(await message(), undefined);
 });
 
 test("a rendering error does not end before the node has been checked again", async (t) => {

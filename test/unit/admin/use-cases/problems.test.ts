@@ -152,39 +152,6 @@ test("a second problem of one service is sent", async (t) => {
   );
 });
 
-test("an upgrade announces no open problem of 0.6.0 again, but its end and new ones", async (t) => {
-  const { use, report, message, restore, nodeOf, record } = await cabinet(t);
-  const down = ["10.9.0.5:80", "10.9.0.6:80"];
-  const outage = { kind: "http-outage", subject: "web", text: "the service web has no working node" };
-  await use(caches(down), { name: "frontend", status: () => ({ detail: "", problems: [outage] }) });
-  await report("n1", { ...pulled, missingPorts: ["zn3"] });
-  record("n2", { kind: "lost", silentMs: 9000 });
-  const ofNode = (node, key, text, severity) => ({
-    key: `${nodeOf(node).id} ${key}`,
-    node,
-    nodeId: nodeOf(node).id,
-    text,
-    severity,
-  });
-  const stored = [
-    { key: "head caches", text: `service caches degraded: 0 of 2 working; ${down.join("; ")}`, severity: 0 },
-    { key: "service web down", text: outage.text },
-    ofNode("n1", "array fast failed", `array fast: level 0, failed, 2 of 3 disks: ${missing}`),
-    ofNode("n1", "array safe degraded", `array safe: level 5, degraded, 2 of 3 disks: ${missing}`, 1),
-    ofNode("n1", "filesystem /scratch", "filesystem /scratch: cannot be written"),
-    ofNode("n1", "interface zn3", "interface zn3: configured, but the node has no matching NIC"),
-    ofNode("n2", "down", "no heartbeat: powered off, crashed or disconnected"),
-  ];
-  restore(stored.map((each) => ({ ...each, startedAtMs: 1, sent: each.severity ?? 0 })));
-  assert.equal(await message(), undefined);
-  down.splice(0, 1, "10.9.0.7:80");
-  assert.match((await message()).subject, /: 1 problem started \(head\)$/);
-  await use();
-  await report("n1", { storage: storageWith() });
-  const { started, ended } = await message();
-  assert.deepEqual([started.length, ended.length], [0, 7]);
-});
-
 test("writes that keep failing are problems, below a full disk if there is one", async (t) => {
   const { core, log, use } = await problemScene(t);
   let isFull = true;

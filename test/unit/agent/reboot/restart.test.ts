@@ -44,7 +44,7 @@ test("the agent reboots in the way that the head chooses", async () => {
   assert.deepEqual(await stepsAfter({ kind: "later" }), ["later"]);
 });
 
-test("with the head of an earlier release, the agent reboots normally", async () => {
+test("if the head refuses the request, the agent reboots normally", async () => {
   assert.deepEqual(await stepsAfter(404), ["unload", "reboot"]);
 });
 

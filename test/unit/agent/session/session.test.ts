@@ -133,8 +133,16 @@ describe("session with the head", timeLimit(60), () => {
     assert.match(secret, /^[0-9a-f]{64}$/);
     assert.deepEqual(exchange?.body, { credentialDigest: createHash("sha256").update(secret).digest("hex") });
     assert.deepEqual(up?.body, { phase: "up", reportFollows: true, uptimeSeconds: 60 });
-    assert.deepEqual(first, { path: "POST /report", secret, body: { uptimeSeconds: 60, load, hardware } });
-    assert.deepEqual(second, { path: "POST /report", secret, body: { uptimeSeconds: 62, load } });
+    assert.deepEqual(first, {
+      path: "POST /report",
+      secret,
+      body: { uptimeSeconds: 60, load, hardware, takesTasks: true },
+    });
+    assert.deepEqual(second, {
+      path: "POST /report",
+      secret,
+      body: { uptimeSeconds: 62, load, takesTasks: true },
+    });
     assert.equal(head.connections, 1);
     assert.deepEqual(agent.lines, [
       "the head accepted this node's credential",

@@ -44,8 +44,8 @@ export async function updateScene(t: TestContext, config = "") {
   });
   const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 
-  /** Boots a node into a directory, and gives it the agent's updater. An agent of an earlier release reports no secrets. */
-  async function boot(name = "n1", { isEarlier = false } = {}) {
+  /** Boots a node into a directory, and gives it the agent's updater. */
+  async function boot(name = "n1") {
     const node = (): ClusterNode => core.directory.byName(name) as ClusterNode;
     const root = temporaryDirectory(t);
     const token = core.credentials.tokenOf(node(), core.credentials.beginBoot(node(), Date.now()));
@@ -85,7 +85,7 @@ export async function updateScene(t: TestContext, config = "") {
     let updater = start();
     const report = async (): Promise<string | undefined> => {
       const updates = updater.report();
-      const files = { ...(updates && { updates }), ...(!isEarlier && { secrets: updater.secrets() }) };
+      const files = { ...(updates && { updates }), secrets: updater.secrets() };
       core.tracker.heartbeat(node(), { uptimeSeconds: 1, load: { ...load, average: [0, 0, 0] }, ...files });
       await core.liveUpdates.reported(node(), updater.report());
       // Waits for the rendering, which a report does only briefly.

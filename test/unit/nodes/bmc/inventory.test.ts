@@ -115,7 +115,9 @@ test("check-rack compares what the BMCs report, without unique settings and the 
   for (const { name } of core.directory.nodes())
     await healthScene(core).report(name, { hardware: hardwareWith() });
   assert.match(await run("bmc", "health", "n[1-2]"), /^n1 +critical +system 1\nn2 +ok +-$/m);
-  const { findings, unchecked } = JSON.parse(await run("check-rack", "all", "--json")) as RackCheck;
+  const { findings, unchecked } = JSON.parse(
+    await run("check-rack", "all", "--json", "--no-speed-tests"),
+  ) as RackCheck;
   assert.deepEqual(
     findings.map((each) => Object.values(each).join(" | ")),
     [
@@ -135,7 +137,9 @@ async function checked(t: TestContext, ...mocks: RedfishMock[]): Promise<string[
   const { run, core } = await headWith(t, ...mocks);
   for (const { name } of core.directory.nodes())
     await healthScene(core).report(name, { hardware: hardwareWith() });
-  const { findings, unchecked } = JSON.parse(await run("check-rack", "all", "--json")) as RackCheck;
+  const { findings, unchecked } = JSON.parse(
+    await run("check-rack", "all", "--json", "--no-speed-tests"),
+  ) as RackCheck;
   return [
     ...findings.map(({ node, found }) => `${node}: ${found}`),
     ...unchecked

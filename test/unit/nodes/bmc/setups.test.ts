@@ -43,7 +43,7 @@ async function scene(t: TestContext, account: Account, findResponder: FindRespon
   await run("add-node", "n1", "--mac", "52:54:00:00:00:01");
   await set("configure=true", "driver=redfish", "address=127.0.0.1", "prefixLength=8", `port=${mock.port}`);
   healthScene(core).reboot("n1");
-  await healthScene(core).report("n1", { takesTasks: true, hardware: hardwareWith() });
+  await healthScene(core).report("n1", { hardware: hardwareWith() });
   t.mock.method(core.tasks, "run", async (_node: unknown, task: BmcTask) => {
     tasks.push(task);
     return {};

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "n
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { parse } from "csv-parse/sync";
+import { taskKinds } from "../../../../common/tasks.ts";
 import type { Hardware } from "../../../../common/contract.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { LastReport } from "../../../../server/nodes/rack-check/last-report.ts";
@@ -28,9 +29,16 @@ const usual: Hardware = {
   memoryModules: ["A1", "A2"].map((slot) => ({ slot, bytes: 64 * gibibyte, speedMts: 4800, part: "P" })),
 };
 
-/** Returns a head with one node for each change to the usual hardware. A node with undefined never boots. */
-async function rackOf(t: TestContext, changes: readonly (Partial<Hardware> | undefined)[]) {
+/** Returns a head with one node for each change to the usual hardware. A node with undefined never boots. Only the `takers` get tasks. */
+async function rackOf(
+  t: TestContext,
+  changes: readonly (Partial<Hardware> | undefined)[],
+  takers: readonly string[] = [],
+) {
   const head = await serveHead(t);
+  t.mock.method(head.core.tasks, "refusal", ({ name }) =>
+    takers.includes(name) ? undefined : "it takes no tasks",
+  );
   await head.run("add-node", `n[1-${changes.length}]`, "--mac", "52:54:00:00:00:01+");
   for (const [index, change] of changes.entries()) {
     const [name, serial] = [`n${index + 1}`, `SN${index + 1}`];
@@ -95,7 +103,7 @@ test("each kind of difference is named, and what varies between correct machines
   const reasons = Object.fromEntries(unchecked.map((each) => [each.check, each.reason]));
   assert.match(reasons["serial number"] ?? "", /placeholder/);
   assert.match(reasons["BIOS settings"] ?? "", /redfish/);
-  assert.match(reasons["CPU, memory and network speed"] ?? "", /earlier release/);
+  assert.match(reasons["CPU, memory and network speed"] ?? "", /no tasks/);
   assert.match(
     await head.run("show-node", "n1"),
     /bios version +2\.10\n[^]*A2 +64\.0 GiB +4800 MT\/s +Q[^]*mlx5_0\/1 200000 Mbit/,
@@ -191,15 +199,14 @@ test("text from firmware stays text in the terminal and the CSV file, and a file
 });
 
 test("speed tests omit busy nodes, exclude a second check, and end when the caller has gone", async (t) => {
-  const head = await rackOf(t, [{}, {}, {}]);
+  const head = await rackOf(t, [{}, {}, {}], ["n1", "n2", "n3"]);
   const { directory, useCases } = head.core;
   const busy = { load: { average: [9, 9, 9], runnable: 9, memoryAvailableBytes: 1, cpuBusy: 0.9 } };
-  for (const name of ["n1", "n2", "n3"])
-    await healthScene(head.core).report(name, { takesTasks: true, ...(name === "n3" && busy) });
+  await healthScene(head.core).report("n3", busy);
   const waiting = () =>
     directory
       .nodes()
-      .filter((node) => useCases.nodeReports.task(node, false))
+      .filter((node) => useCases.nodeReports.task(node, false, { kinds: taskKinds }))
       .map(({ name }) => name);
   assert.equal((await check(head, "--no-speed-tests")).speedTests, false);
   const caller = new AbortController();
@@ -232,16 +239,15 @@ test("an operator checks the rack in the dashboard, and a viewer sees the result
 });
 
 test("a wrong standby cable is a finding, and an agent that lacks the test is not checked", async (t) => {
-  const head = await rackOf(t, [{}, {}, {}]);
+  const head = await rackOf(t, [{}, {}, {}], ["n1", "n2"]);
   const settings = `interfaces.a.pci=0000:01:00.0 interfaces.b.pci=0000:01:00.1 bonds.x.ports=a,b
     bridges.br.ports=x vlans.data.parent=br vlans.data.id=7`.split(/\s+/);
   await head.run("set-node", "all", ...settings.flatMap((each) => ["--setting", each]));
   const { tasks, directory } = head.core;
   const [current, older] = directory.nodes();
-  for (const { name } of [current, older]) await healthScene(head.core).report(name, { takesTasks: true });
   const checked = check(head, "--no-speed-tests");
   await until("the nodes have their tasks", () => tasks.has(older.id));
-  assert.equal(tasks.fetch(older, true, {}), undefined);
+  assert.equal(tasks.fetch(older, true, { kinds: ["compute"] }), undefined);
   const { id, task } = tasks.fetch(current, true, { kinds: ["cables"] });
   assert.deepEqual(task.bonds, [{ name: "x", nics: ["a", "b"], vlans: [7] }]);
   const cables = [
@@ -251,7 +257,11 @@ test("a wrong standby cable is a finding, and an agent that lacks the test is no
   tasks.finish(current, { id, cables });
   const { lines, unchecked } = await checked;
   assert.deepEqual(lines, ["n1 | bond cables | b | no link | in the network of x"]);
-  const { nodes, reason } = unchecked.find((each) => each.check === "bond cables");
-  assert.deepEqual(nodes.toSorted(), ["n2", "n3"]);
-  assert.match(reason, /earlier release/);
+  const reasons = unchecked
+    .filter((each) => each.check === "bond cables")
+    .map(({ nodes, reason }) => `${nodes}: ${reason}`);
+  assert.deepEqual(reasons.toSorted(), [
+    "n2: its agent does not know this task; reboot the node",
+    "n3: it takes no tasks",
+  ]);
 });

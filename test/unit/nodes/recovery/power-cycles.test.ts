@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { oldestAgentRelease } from "../../../../server/netboot/tracker/unsupported-agents.ts";
+import { addVersion } from "../../../support/images/image-versions.ts";
 import { powerRefusal } from "../../../../server/workload/slurm/holds.ts";
 import { inventoryCommands } from "../../../support/inventory/inventory.ts";
 import { recoveryScene } from "../../../support/nodes/recovery-scene.ts";
@@ -30,6 +32,40 @@ test("a silent node is cycled three times, also across restarts of the head, and
   await head.pass(5);
   assert.equal(head.status().state, "running");
 });
+
+for (const [agent, release, initrdFeatures] of [
+  ["is too old", "0.7.0", ["tls"]],
+  ["has no TLS", oldestAgentRelease, []],
+] as const) {
+  test(`a silent node whose agent ${agent} is one problem, and is not cycled until it has booted again`, async (t) => {
+    const head = await recoveryScene(t, 2);
+    const { core } = head;
+    const node = core.directory.byName("n1");
+    const fetched = { bytes: 1, durationMs: 1, via: "http" };
+    const file = addVersion(core.config.imageStore, "old", 1, "current", { initrdFeatures });
+    head.reboot("n1");
+    head.record("n1", { kind: "kernel", file, ...fetched });
+    await head.report("n1");
+    t.mock.method(core.bootStore, "agentReleases", async () => new Map([[node.id, release]]));
+    await core.unsupportedAgents.load();
+    head.lose("n1");
+    assert.deepEqual(await head.pass(long), []);
+    assert.match(await head.why("n1"), /too old for this head, so it may be running/);
+    const problems = core.useCases.problems.ofNode(node, Date.now());
+    assert.deepEqual(
+      problems.map(({ kind }) => kind),
+      ["lost"],
+    );
+    assert.match(problems[0].text, /may still run.*until you reboot it/);
+    assert.equal(problems[0].remedy.includes("build-image"), initrdFeatures.length === 0);
+
+    head.beginBoot("n1");
+    head.record("n1", { kind: "overlay", file: "overlay", ...fetched });
+    await head.report("n1");
+    head.lose("n1");
+    assert.deepEqual(await head.pass(700), cycle);
+  });
+}
 
 test("the attempts start again only after the node has stayed up", async (t) => {
   const head = await recoveryScene(t, 2);

@@ -161,7 +161,7 @@ for (const [reason, prepare, request] of refusals) {
 }
 
 for (const [reason, loads] of [
-  [/earlier release/, false],
+  [/did not ask/, false],
   [/did not come up with it/, true],
 ] as const) {
   test(`the head notices a node that came back through its firmware: ${reason.source}`, async (t) => {

@@ -177,17 +177,6 @@ for (const drain of [false, true]) {
   }
 }
 
-test("a problem that the previous agent could not see does not stop a rollout", async (t) => {
-  const head = await rack(t);
-  const problem = { kind: "gpu", subject: "0000:3b:00.0", message: "has no driver" };
-  await head.inventory.setNodes({ range: "all", settings: ["healthChecks.gpus.drain=true"] });
-  head.report("n2", [], []);
-  await head.start(1);
-  await head.boot("n1", [problem]);
-  await head.boot("n2", [problem], rolloutLimits.problemMs + 1);
-  assert.deepEqual([head.rollout().healthy, head.rollout().failure?.why.subject], [["n1"], "n2"]);
-});
-
 const failures: readonly [RegExp, (head: Head) => unknown, number][] = [
   [
     /boot failed/,

@@ -236,13 +236,13 @@ test("a cluster file with the retired key of a removed node gets a warning", asy
   assert.match(await run("plan", file, "--json"), /n2: a rotation has retired this SSH host key/);
 });
 
-test("an agent of an earlier release prevents the rotation of the authority, unless it is forced", async (t) => {
-  const { boot, begin, pass, summary, core, set } = await rotationScene(t);
-  const n1 = await boot("n1", { isEarlier: true });
+test("an unsupported agent prevents the rotation of the authority, unless it is forced", async (t) => {
+  const { boot, begin, pass, summary, core } = await rotationScene(t);
+  await boot("n1");
+  t.mock.method(core.unsupportedAgents, "has", (id) => id === core.directory.byName("n1")?.id);
   const old = core.registry.authorityCertificate();
-  await assert.rejects(begin({ secret: "authority" }), /on n1: the agent is from an earlier release/);
-  await assert.rejects(begin({ secret: "host-key", range: "n1" }), /earlier release/);
-  assert.deepEqual((await begin({ secret: "host-key", range: "n2", dryRun: true })).nodes, ["n1"]);
+  await assert.rejects(begin({ secret: "authority" }), /on n1: its agent is too old/);
+  await assert.rejects(begin({ secret: "host-key", range: "n2" }), /too old/);
   await pass();
   assert.deepEqual([core.rotationStore.all(), core.registry.authorityCertificate()], [[], old]);
 
@@ -250,25 +250,6 @@ test("an agent of an earlier release prevents the rotation of the authority, unl
   for (const _ of [1, 2, 3]) await pass();
   assert.equal(await summary("authority"), "done retire reboot-needed:n1 off:n2");
   assert.ok(!core.registry.authorityCertificate().includes(old));
-  // The node trusts only the old authority, which has signed the new one.
-  await set("files./etc/motd.content=still updated");
-  await n1.sync();
-  assert.equal(n1.read("/etc/motd"), "still updated");
-});
-
-test("an agent of an earlier release gets time to fetch each gossip key", async (t) => {
-  const { boot, begin, pass, summary, core } = await rotationScene(t);
-  await boot("n1", { isEarlier: true });
-  const keys = async (): Promise<string> => (await core.registry.secretVersions(Date.now())).gossipKeys;
-  await begin({ secret: "gossip-key" });
-  await pass();
-  await pass();
-  assert.equal(await keys(), "1 2");
-  for (const expected of ["2 1", "2", "2"]) {
-    await pass(stepLimits.unconfirmedMs);
-    assert.equal(await keys(), expected);
-  }
-  assert.equal(await summary("gossip-key"), "done retire unconfirmed:n1 off:n2");
 });
 
 /** Adds Slurm with the MUNGE key "the old key", and boots n1. */

@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import { test, type TestContext } from "node:test";
 import { connectHead } from "../../../../agent/session/head-client.ts";
 import { TaskRunner } from "../../../../agent/session/tasks.ts";
-import type { BmcTask, Task } from "../../../../common/tasks.ts";
+import { type BmcTask, type Task, taskKinds } from "../../../../common/tasks.ts";
 import { openBootRack } from "../../../support/netboot/boot-rack.ts";
 
 const { signal } = new AbortController();
@@ -37,9 +37,7 @@ async function bootedRack(t: TestContext) {
 test("a report announces tasks in order, and a lost result is sent again without repeating the work", async (t) => {
   const { tasks, node, plain, report } = await bootedRack(t);
   assert.equal(tasks.refusal(node), "the node is not up");
-  await report();
-  assert.match(tasks.refusal(node) ?? "", /earlier release/);
-  assert.equal((await report({ takesTasks: true })).hasTask, undefined);
+  assert.equal((await report()).hasTask, undefined);
   assert.equal(tasks.refusal(node), undefined);
 
   const results = [
@@ -68,18 +66,21 @@ test("a BMC password goes only over TLS, and only to the node's credential", asy
   const { tasks, node, plain, secure } = await bootedRack(t);
   const refused = tasks.run(node, bmcTask, signal);
   assert.deepEqual(
-    [(await plain.post("/task", "mine", {})).status, (await refused).error?.includes("TLS")],
+    [
+      (await plain.post("/task", "mine", { kinds: taskKinds })).status,
+      (await refused).error?.includes("TLS"),
+    ],
     [204, true],
   );
 
   const cancel = new AbortController();
   const sent = tasks.run(node, bmcTask, cancel.signal);
-  assert.equal((await secure.post("/task", "another", {})).status, 403);
-  assert.deepEqual(JSON.parse((await secure.post("/task", "mine", {})).body).task, bmcTask);
+  assert.equal((await secure.post("/task", "another", { kinds: taskKinds })).status, 403);
+  assert.deepEqual(JSON.parse((await secure.post("/task", "mine", { kinds: taskKinds })).body).task, bmcTask);
   await secure.post("/task-result", "mine", { id: "of an earlier task" });
   cancel.abort();
   assert.deepEqual(await sent, { error: "the task was cancelled" });
-  assert.equal((await secure.post("/task", "mine", {})).status, 204);
+  assert.equal((await secure.post("/task", "mine", { kinds: taskKinds })).status, 204);
 });
 
 test("a task fails if the node does not fetch it, or sends no result", async (t) => {
@@ -87,7 +88,7 @@ test("a task fails if the node does not fetch it, or sends no result", async (t)
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const [first, second] = [1, 2].map(() => tasks.run(node, { kind: "compute", maxBytes: 2 ** 26 }, signal));
   t.mock.timers.tick(60_000);
-  tasks.fetch(node, false);
+  tasks.fetch(node, false, { kinds: taskKinds });
   t.mock.timers.tick(140_000);
   t.mock.timers.reset();
   assert.match((await first)?.error ?? "", /did not fetch/);

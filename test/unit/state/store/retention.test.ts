@@ -70,7 +70,7 @@ test("a migration that fails at every start keeps only its first and its last ba
   const backups = () => readdirSync(join(head.state, "backups")).sort();
   await head.run("add-node", "n1");
   // The migration cannot add a table that exists.
-  editDatabase(head.database, "DELETE FROM kysely_migration WHERE name LIKE '0029-%'");
+  editDatabase(head.database, "DELETE FROM kysely_migration WHERE name >= '0029'");
   const written = new Set<string>();
   for (let start = 0; start < 5; start++) {
     await assert.rejects(

@@ -26,7 +26,7 @@ function running(t: TestContext) {
   const master = { worker: 100, oldWorkers: [] as number[], silent: 0, health: server.health, clients: 0 };
   Object.defineProperty(haproxy, "pid", { value: 99 });
   haproxy.api.workers = () => Promise.resolve({ ...master, failedReloads: 0 });
-  haproxy.api.loadedConfig = () => Promise.resolve({ digest: "", ports: [80], handsOver: true });
+  haproxy.api.loadedConfig = () => Promise.resolve({ digest: "", ports: [80] });
   haproxy.api.servers = async (worker) => {
     if (master.clients === 10 || worker === master.silent) throw new Error("no response");
     master.clients += 1;
