@@ -84,10 +84,14 @@ function checkArray(
       `RAID ${level} needs at least ${fewestMembers[level]} disks, found ${members}`,
     );
   if (level === 0 && spares.length > 0) report([...path, "spares"], "RAID 0 does not support spares");
-  if (level === 0 && scrub !== undefined)
+  const hasSchedule = scrub !== undefined && scrub !== "never";
+  if (level === 0 && hasSchedule)
     report([...path, "scrub"], "RAID 0 has no redundancy, so it cannot be scrubbed");
-  if (scrub !== undefined && calendarOf(scrub) === undefined)
-    report([...path, "scrub"], `${JSON.stringify(scrub)} is not a cron expression such as 0 3 * * 0`);
+  if (hasSchedule && calendarOf(scrub) === undefined)
+    report(
+      [...path, "scrub"],
+      `${JSON.stringify(scrub)} is neither a cron expression such as 0 3 * * 0, nor never`,
+    );
   if (chunk !== undefined) checkChunk(chunk, level, path, report);
   if (size === "100%") return;
   const bytes = size === undefined ? undefined : parseSize(size);

@@ -55,7 +55,7 @@ export const array = thing({
   ),
   scrub: optional(
     oneLine,
-    "When to check the array, as a cron expression such as `0 3 * * 0`. Not for RAID 0.",
+    "When to check the array, as a cron expression such as `0 3 * * 0`, or `never`. Default: `0 3 1 * *`, which is monthly. Not for RAID 0.",
   ),
 });
 

@@ -12,6 +12,8 @@ import type { Mac } from "../../../../../server/base/lib/mac.ts";
 import type { ImageVersion } from "../../../../../server/state/model/image.ts";
 import type { ClusterNode, SshHostKey } from "../../../../../server/state/model/node.ts";
 import { overlayArchive, overlayFiles } from "../../../../../server/nodes/overlay/files/overlay.ts";
+import { storageConfig } from "../../../../../server/nodes/overlay/files/storage.ts";
+import type { RaidArray } from "../../../../../server/state/model/settings/settings.ts";
 import { encodeSshHostKey } from "../../../../../server/nodes/overlay/files/ssh-host-key.ts";
 import type { OverlayInput } from "../../../../../server/nodes/overlay/files/view.ts";
 import { createTemplates } from "../../../../../server/base/template/engine.ts";
@@ -91,6 +93,16 @@ describe("files of a node", () => {
     // An older program would ignore a new field such as `size`, and format the whole disk.
     for (const path of ["/etc/provision/storage.json", "/usr/lib/provision/storage.mjs"])
       assert.equal(fileOf(files, path).live, undefined, path);
+  });
+
+  it("scrub a redundant array monthly, unless its setting says otherwise", () => {
+    const scrubOf = (array: RaidArray): string | undefined =>
+      storageConfig({ arrays: { a: { disks: ["d"], ...array } } }, { mark: "ab", wipe: undefined })?.arrays[
+        "a"
+      ]?.scrub;
+    assert.equal(scrubOf({ level: 5 }), "0 3 1 * *");
+    assert.equal(scrubOf({ level: 1, scrub: "@weekly" }), "@weekly");
+    assert.deepEqual([scrubOf({ level: 5, scrub: "never" }), scrubOf({ level: 0 })], [undefined, undefined]);
   });
 
   it("mount /shared and exports from a file server without the options of the head's server", () => {

@@ -280,7 +280,7 @@ test("arrays too small for their level, disks used twice, sizes that do not add 
     [
       "arrays.r5.disks: RAID 5 needs at least 3 disks, found 2",
       "arrays.r6.disks: RAID 6 needs at least 4 disks, found 3",
-      'arrays.r6.scrub: "weekly" is not a cron expression such as 0 3 * * 0',
+      'arrays.r6.scrub: "weekly" is neither a cron expression such as 0 3 * * 0, nor never',
       "arrays.r6.chunk: 65KiB is not a valid chunk size; expected a power of two of at least 4KiB, such as 64KiB",
       "arrays.r1.disks: there is no disk selector nosuch under disks; defined selectors: a, b, three",
       "arrays.r1.spares: a is already a member of the array",
