@@ -192,7 +192,7 @@ function createSession(agent: Agent, signal: AbortSignal): Session {
       updates: () => updater.report(),
       secrets: () => ({ ...updater.secrets(), ...joining.secrets() }),
       exchanged: () => joining.credentialExchanged(),
-      waited: (response) => void rebootOrder.received(response.reboot),
+      waited: (secret, response) => handleWait(agent, secret, response),
       reported: (secret, response) => handleResponse(agent, secret, response),
       say,
     },
@@ -213,6 +213,14 @@ function handleResponse(agent: Agent, secret: string, response: HeadResponse): v
     .then(() => updater.announced(secret, response.updates));
   void rebootOrder.received(response.reboot);
   void incidents.send(secret);
+}
+
+/** A node that waits for a mount or a check accepts logins, so it follows changes of its files, such as a removed user. */
+function handleWait({ joining, updater, rebootOrder }: Agent, secret: string, response: HeadResponse): void {
+  const { updates } = response;
+  if (updates !== undefined && updates !== updater.report()?.version)
+    void joining.getCertificate(secret).then(() => updater.announced(secret, updates));
+  void rebootOrder.received(response.reboot);
 }
 
 /** Runs the session and the periodic work side by side. Rejects as soon as one of them does. */

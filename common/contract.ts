@@ -47,6 +47,8 @@ export type PhaseReport = {
   reportFollows?: true;
   /** With `waiting`, this is present if the wait has no time limit. */
   unlimitedWait?: UnlimitedWait;
+  /** With `waiting`, this asks for the version of the files that the node should have, because it already accepts logins. */
+  updates?: UpdatesReport;
 };
 
 /** `report` saves the initrd a second TLS connection. `identity` is the machine's proof that it is the node, if it has one. */

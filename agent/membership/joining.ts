@@ -69,21 +69,37 @@ export class Joining {
    * `delta` leads to that version, if the head has sent it along.
    */
   async reported(secret: string, version: string | undefined, delta?: Buffer): Promise<void> {
-    const { members, say } = this.#deps;
-    const isIdentified = secret === this.#secret && this.#isKeyKnown;
-    const isCurrent = isIdentified && version === members.current?.version && !this.#hasOldCertificate();
+    const { members } = this.#deps;
+    const isCurrent =
+      this.#isIdentified(secret) && version === members.current?.version && !this.#hasOldCertificate();
     if (version === undefined || isCurrent) this.#failures = 0;
-    if (version === undefined || isCurrent || this.#busy) return;
-    this.#busy = true;
-    try {
-      if (!isIdentified) await this.#identify(secret);
+    if (version === undefined || isCurrent) return;
+    await this.#attempt(async () => {
+      if (!this.#isIdentified(secret)) await this.#identify(secret);
       if (version !== members.current?.version) await this.#learnMembers(secret, delta);
       if (this.#hasOldCertificate()) await this.#identify(secret);
+    });
+  }
+
+  /** Gets only the certificate, which live updates need. Without the member list, the node takes no jobs. Never rejects. */
+  async getCertificate(secret: string): Promise<void> {
+    if (!this.#isIdentified(secret)) await this.#attempt(() => this.#identify(secret));
+  }
+
+  #isIdentified(secret: string): boolean {
+    return secret === this.#secret && this.#isKeyKnown;
+  }
+
+  async #attempt(work: () => Promise<void>): Promise<void> {
+    if (this.#busy) return;
+    this.#busy = true;
+    try {
+      await work();
       this.#failures = 0;
     } catch (error) {
       const failure = messageOf(error);
       if (this.#failures++ === 0 || failure !== this.#failure)
-        say(`cannot join the cluster or update the member list: ${failure}`);
+        this.#deps.say(`cannot join the cluster or update the member list: ${failure}`);
       this.#failure = failure;
     } finally {
       this.#busy = false;

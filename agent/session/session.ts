@@ -33,7 +33,7 @@ export type SessionDeps = {
   /** Returns the versions of the secrets that the node uses, for each report. */
   secrets?: () => SecretsReport;
   /** Called with the response to each report of what the node is waiting for. */
-  waited?: (response: HeadResponse) => void;
+  waited?: (secret: string, response: HeadResponse) => void;
   /** Writes one line to the agent's log. */
   say: (line: string) => void;
 };
@@ -179,6 +179,8 @@ export class Session {
       if (clock.nowMs() >= dueMs) {
         const report: PhaseReport = { phase: "waiting", message: wait.text };
         if (wait.unlimited) report.unlimitedWait = wait.unlimited;
+        const updates = this.#deps.updates?.();
+        if (updates) report.updates = updates;
         if ((await this.#post("/phase", report)) === "refused") return false;
         dueMs = clock.nowMs() + reportIntervalMs;
       }
@@ -273,7 +275,7 @@ export class Session {
       const { status } = response;
       if (status >= 200 && status < 300) {
         if (path === "/report") this.#reportAccepted(body as NodeReport, response);
-        if ("phase" in body && body.phase === "waiting") this.#deps.waited?.(response);
+        if ("phase" in body && body.phase === "waiting") this.#deps.waited?.(this.#secret, response);
         return "accepted";
       }
       // With 404 the node has been removed from the inventory. The session continues, because the node may be added again.

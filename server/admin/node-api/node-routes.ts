@@ -79,7 +79,7 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
 
 type Handler = (deps: NodeRouteDeps, request: Request, response: Response) => void | Promise<void>;
 
-function recordPhase(deps: NodeRouteDeps, request: Request, response: Response): void {
+async function recordPhase(deps: NodeRouteDeps, request: Request, response: Response): Promise<void> {
   const { node, proof } = authenticate(deps, request);
   if (proof === "nothing")
     throw refusal(deps, request, node, "a phase report with an invalid token or credential");
@@ -87,6 +87,10 @@ function recordPhase(deps: NodeRouteDeps, request: Request, response: Response):
   if (proof === "boot-id") requireInitrdPhase(report);
   const reboot = deps.nodeReports.phase(node, report);
   if (reboot !== undefined) response.set(rebootHeader, reboot);
+  if (proof === "credential" && report.updates !== undefined) {
+    const filesVersion = await deps.nodeReports.filesWhileWaiting(node, report.updates);
+    if (filesVersion !== undefined) response.set(updatesHeader, filesVersion);
+  }
   response.status(204).end();
 }
 

@@ -4,6 +4,7 @@ import type { IncidentBatch } from "../../../common/incidents.ts";
 import type { KernelMessage } from "../../../common/kernel-messages.ts";
 import type { NextBoot, NextBootRequest } from "../../../common/next-boot.ts";
 import type { AssignedTask, TaskOutcome, TaskRequest } from "../../../common/tasks.ts";
+import type { UpdatesReport } from "../../../common/updates.ts";
 import type { NodeTasks } from "../../nodes/tasks/node-tasks.ts";
 import { bootIdInToken } from "../../netboot/boot/boot-id.ts";
 import type { Proof } from "../../netboot/boot/credentials.ts";
@@ -81,6 +82,11 @@ export class NodeReportUseCases {
     const subject = tracker.subjectOf(node);
     if (subject !== undefined) tracker.record(eventOf(report, subject, this.#clock.nowMs()));
     return undefined;
+  }
+
+  /** Returns the version of the files that a waiting node should have. It gets no member list, and so no jobs. */
+  filesWhileWaiting(node: ClusterNode, updates: UpdatesReport): Promise<string | undefined> {
+    return this.#deps.liveUpdates.reported(node, updates);
   }
 
   /** Exchanges a boot token for a credential. Returns false if the token is invalid or already used. */

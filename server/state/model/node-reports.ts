@@ -41,12 +41,18 @@ function openEnum<const T extends string>(known: readonly T[]): z.ZodType<T | "u
   );
 }
 
+const updatesSchema = z.object({
+  version: word,
+  boot: z.record(word, word).refine((boot) => Object.keys(boot).length <= 64, "has more than 64 subjects"),
+});
+
 export const phaseReportSchema: z.ZodType<PhaseReport> = z.object({
   phase: z.enum(["starting", "root", "waiting", "up", "stopping", "failed"]),
   message: z.string().max(8000).exactOptional(),
   uptimeSeconds: size.exactOptional(),
   reportFollows: z.literal(true).exactOptional(),
   unlimitedWait: openEnum(["mount", "check"]).exactOptional(),
+  updates: updatesSchema.exactOptional(),
 });
 
 export const overlayRequestSchema: z.ZodType<OverlayRequest> = z.object({
@@ -360,14 +366,7 @@ export const nodeReportSchema: z.ZodType<NodeReport> = z.object({
   problems: problemsSchema.exactOptional(),
   pendingChecks: z.array(word).max(256).exactOptional(),
   waitingFor: z.string().max(waitTextLimit).exactOptional(),
-  updates: z
-    .object({
-      version: word,
-      boot: z
-        .record(word, word)
-        .refine((boot) => Object.keys(boot).length <= 64, "has more than 64 subjects"),
-    })
-    .exactOptional(),
+  updates: updatesSchema.exactOptional(),
   secrets: z
     .object({
       hostKey: word.exactOptional(),

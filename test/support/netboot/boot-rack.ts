@@ -281,7 +281,7 @@ export async function openBootRack(
       access,
       addresses,
       registry,
-      liveUpdates: { reported: async () => undefined },
+      liveUpdates: { reported: async (_node, report) => report && `after ${report.version}` },
       nextBoots: { problems: async () => new Map() },
       frontend: { connectionsOf: () => undefined },
       slurm: { jobsOn: () => undefined, holdOn: () => undefined },

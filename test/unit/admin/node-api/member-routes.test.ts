@@ -140,3 +140,11 @@ test("a node that is waiting to come up receives a reboot request", async (t) =>
   await rack.jobRules.change([rack.node.id], () => ({ rebooting: { atMs: 1, by: "anna", evicts: false } }));
   assert.equal(await header(), "now");
 });
+
+test("a waiting node learns the version of its files, but not that of the member list", async (t) => {
+  const rack = await rackFor(t);
+  await boot(rack, "first");
+  const updates = { version: "1", boot: {} };
+  const { headers } = await ask(rack, "phase", "first", { phase: "waiting", updates });
+  assert.deepEqual([headers.get("Provision-Updates"), headers.get("Provision-Members")], ["after 1", null]);
+});

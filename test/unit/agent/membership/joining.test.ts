@@ -39,6 +39,16 @@ async function boot(rack: Rack, credential: string): Promise<void> {
   head.close();
 }
 
+test("a node that still waits gets its certificate without the member list, and joins later", async (t) => {
+  const rack = await rackFor(t);
+  await boot(rack, "mine");
+  const { joining, members } = joiningOf(t, rack, temporaryDirectory(t));
+  await joining.getCertificate("mine");
+  assert.deepEqual([members.own?.name, members.current === undefined], ["n1", true]);
+  await joining.reported("mine", "1");
+  assert.ok(members.current?.members.some(({ name }) => name === "n1"));
+});
+
 test("a node joins after its first report, learns of changes, and is the same member when its agent starts again", async (t) => {
   const rack = await rackFor(t);
   const state = temporaryDirectory(t);

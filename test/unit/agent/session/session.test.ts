@@ -5,7 +5,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, beforeEach, describe, it } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import type { BondReport, Hardware, JobsReport, Load, NodeProblem } from "../../../../common/contract.ts";
+import type {
+  BondReport,
+  Hardware,
+  JobsReport,
+  Load,
+  NodeProblem,
+  NodeReport,
+} from "../../../../common/contract.ts";
 import { connectHead } from "../../../../agent/session/head-client.ts";
 import { connectHeartbeats } from "../../../../agent/session/heartbeat-client.ts";
 import { Session } from "../../../../agent/session/session.ts";
@@ -32,6 +39,7 @@ class TestAgent {
   problems: readonly NodeProblem[] = [];
   waitingFor: string | undefined;
   waitResponses = 0;
+  updates: NodeReport["updates"];
   /** Called in every sleep, for what happens in the meantime. */
   meanwhile: (ms: number) => void | Promise<void> = () => undefined;
   session: Session;
@@ -59,6 +67,7 @@ class TestAgent {
           problems: () => this.problems,
         },
         waitingFor: () => (this.waitingFor === undefined ? undefined : { text: this.waitingFor }),
+        updates: () => this.updates,
         waited: () => (this.waitResponses += 1),
         clock: {
           nowMs: () => nowMs,
@@ -380,9 +389,14 @@ describe("session with the head", timeLimit(60), () => {
   it("reports what it waits for, and that it is up only afterwards", async () => {
     const agent = start();
     agent.waitingFor = "the NFS mount of /shared";
+    const updates = (agent.updates = { version: "1", boot: {} });
     const phases = (): unknown[] => head.received.flatMap(({ body }) => body["phase"] ?? []);
     await head.until(() => phases().length >= 2);
-    assert.deepEqual(head.received[1]?.body, { phase: "waiting", message: "the NFS mount of /shared" });
+    assert.deepEqual(head.received[1]?.body, {
+      phase: "waiting",
+      message: "the NFS mount of /shared",
+      updates,
+    });
     assert.deepEqual([new Set(phases()), reports(head.received)], [new Set(["waiting"]), []]);
     assert.ok(agent.waitResponses > 0);
     agent.waitingFor = undefined;
