@@ -83,7 +83,7 @@ export async function readSources(
   const { contentUnavailable } = await import("../state/inventory/file/source-content.ts");
   const { SourceReader } = await import("./source-reader.ts");
   const yaml = parseClusterYaml(text, file);
-  const reader = new SourceReader(directoryOf(file));
+  const reader = new SourceReader(directoryOf(file), file);
   const errors: ValidationError[] = [];
   for (const { path, from, isSecret } of fileReferences(yaml.value)) {
     try {

@@ -15,7 +15,7 @@ import {
 } from "../state/model/site-files.ts";
 import { type Listed, listEntries, withContent } from "../state/site-files/listing.ts";
 import { pathErrors } from "../state/site-files/tree.ts";
-import { PrivateFiles } from "./private-files.ts";
+import { stricterThan } from "../state/site-files/private-files.ts";
 import { withSlurmPrivacy } from "./slurm-privacy.ts";
 
 type Found = { entries: SiteEntry[]; errors: ValidationError[]; warnings: string[] };
@@ -36,13 +36,13 @@ export function readSiteEntries(directory: string, names: readonly string[] = st
   const listed = names.flatMap((name) => [
     ...listEntries(join(directory, name), name, { checkLink, onError }),
   ]);
-  const privateFiles = new PrivateFiles(directory);
+  const isStricter = stricterThan(join(directory, "cluster.yaml"), directory);
   for (const each of storable(directory, listed, found)) {
     const { path } = each.entry;
     try {
       const entry = withContent(each);
       const error = contentError(path, bytesOf(entry));
-      const isPrivate = each.file !== undefined && privateFiles.has(each.file.place, each.file.mode);
+      const isPrivate = each.file !== undefined && isStricter(each.file.place, each.file.mode);
       if (error === undefined)
         found.entries.push(withSlurmPrivacy(entry, directory, isPrivate, found.warnings));
       else {

@@ -7,7 +7,7 @@ const credential = /(?:pass(?:word|wd)?|secret|token|key)["']?[ \t]*[=:]|\bBeare
 
 /**
  * Decides whether only root on a node may read one of Slurm's files. Users' commands and jobs need the configuration and the scripts,
- * so the umask of the checkout in `directory` must not hide them. `standsOut` is true if the file is more private than the others.
+ * so the umask of the checkout in `directory` must not hide them. `standsOut` is true if the file has stricter permissions than the cluster file.
  */
 export function withSlurmPrivacy(
   entry: SiteEntry,

@@ -7,7 +7,7 @@ import { sourceLimitError } from "../state/inventory/file/file-references.ts";
 import { maxContentLength } from "../state/model/settings/file-content.ts";
 import type { SourceFile } from "../state/model/source-file.ts";
 import { withoutLeftovers } from "../state/site-files/leftover-files.ts";
-import { PrivateFiles } from "./private-files.ts";
+import { stricterThan } from "../state/site-files/private-files.ts";
 
 const reasons: Readonly<Record<string, string>> = {
   ENOENT: "no such file or directory",
@@ -26,13 +26,13 @@ export class SourceReader {
   isFull = false;
   readonly #directory: string | undefined;
   readonly #known = new Set<string>();
-  readonly #private: PrivateFiles | undefined;
+  readonly #isPrivate: ReturnType<typeof stricterThan> | undefined;
   #bytes = 0;
 
-  /** `directory` is a real path. It is undefined if the cluster file comes from a pipe. */
-  constructor(directory: string | undefined) {
+  /** `directory` is the real path of the directory of `clusterFile`. It is undefined if the cluster file comes from a pipe. */
+  constructor(directory: string | undefined, clusterFile: string) {
     this.#directory = directory;
-    this.#private = directory === undefined ? undefined : new PrivateFiles(directory);
+    this.#isPrivate = directory === undefined ? undefined : stricterThan(clusterFile, directory);
   }
 
   /** Reads a file or a whole directory, unless that has been done. @throws Error with a message for the user */
@@ -80,7 +80,7 @@ export class SourceReader {
         path,
         base64,
         ...((stats.mode & 0o100) !== 0 && { executable: true }),
-        ...(this.#private?.has(place, stats.mode) === true && { private: true }),
+        ...(this.#isPrivate?.(place, stats.mode) === true && { private: true }),
       });
     } else throw new Error(`${name} is not a regular file, a directory or a symbolic link`);
   }

@@ -22,6 +22,7 @@ import { natComponent, networkServers } from "./network-servers.ts";
 import { nfsComponent } from "./programs.ts";
 import { deadHoldersComponent } from "./recovery.ts";
 import type { Servers } from "./servers.ts";
+import { readableSecretsComponent } from "../nodes/overlay/readable-secrets.ts";
 
 /**
  * After a takeover, an agent that reads its NFS root is blocked until the node's kernel has reconnected. A connection
@@ -112,6 +113,7 @@ function localWork(core: Core, { pair, onServing }: HeadOptions): Step {
     pair?.component(heads.site()),
     backupComponent({ backups, tokens }, log),
     createImageSchedules({ config, catalog, actions, build: buildByCommand(config), store, log }),
+    readableSecretsComponent(core.directory),
     accounts && asComponent("accounts", accounts),
     asComponent("consoles", consoles),
   ];

@@ -12,7 +12,7 @@ import { sizeErrors } from "../../state/inventory/validate/size.ts";
 import { ineffectiveFiles } from "../../state/inventory/validate/ineffective-files.ts";
 import type { Description } from "../../state/model/description.ts";
 import type { Directory } from "../../state/model/directory.ts";
-import { secretPathsOf } from "../../state/model/settings/secret-files.ts";
+import { privatePathsOf } from "../../state/model/settings/secret-files.ts";
 import type { Settings } from "../../state/model/settings/settings.ts";
 import {
   bytesOf,
@@ -141,7 +141,7 @@ function concernsUnreadFile({ path }: ValidationError, unread: readonly Validati
 
 /** Returns the templates in use that the checkout lacks for a good reason. Any other missing template is an error. */
 function absentTemplates(directory: Directory, files: SiteFiles, config: Config | undefined): Gap[] {
-  const uses = templateUses([directory], secretPathsOf([...directory.groups(), ...directory.nodes()]));
+  const uses = templateUses([directory], privatePathsOf([...directory.groups(), ...directory.nodes()]));
   const mayBeOnHead =
     config === undefined
       ? !files.keys().some((path) => kindOf(path) === "template")

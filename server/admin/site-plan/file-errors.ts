@@ -13,7 +13,7 @@ import {
   type SiteFiles,
 } from "../../state/model/site-files.ts";
 import type { Group } from "../../state/model/node.ts";
-import { secretPathsOf } from "../../state/model/settings/secret-files.ts";
+import { privatePathsOf } from "../../state/model/settings/secret-files.ts";
 import { pathErrors, unpackDefinitions } from "../../state/site-files/tree.ts";
 import { slurmFileErrors } from "../../workload/slurm/site-check.ts";
 import { templateUses } from "./shown-changes.ts";
@@ -49,7 +49,7 @@ export async function contentErrors(
   owners: Owners,
   checkedOut?: string,
 ): Promise<ValidationError[]> {
-  const uses = templateUses([{ groups: () => owners, nodes: () => [] }], secretPathsOf(owners));
+  const uses = templateUses([{ groups: () => owners, nodes: () => [] }], privatePathsOf(owners));
   const templates = [...files.values()].filter(({ path }) => kindOf(path) === "template");
   return [
     ...(await mapInSlices(templates, (entry) => templateErrors(entry, uses.get(entry.path) === true))).flat(),

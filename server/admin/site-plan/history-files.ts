@@ -3,7 +3,7 @@ import { diffGroup, diffNode } from "../../state/inventory/diff.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { changedFiles } from "../../state/model/file-diffs.ts";
 import type { FileDiff } from "../../state/model/responses/changes.ts";
-import { hiddenPathsOf, privatePathsOf } from "../../state/model/settings/secret-files.ts";
+import { privatePathsOf } from "../../state/model/settings/secret-files.ts";
 import type { HistoryStore } from "../../state/store/history-store.ts";
 import { isSecretEntry, shownChange, templateUses } from "./shown-changes.ts";
 
@@ -29,12 +29,10 @@ export async function filesOfChange(
   const nodes = [...stored.values(), ...own.nodes.values(), ...later.nodes.values()].filter(
     (each) => each !== undefined,
   );
-  const secret = hiddenPathsOf([...groups, ...nodes]);
-  const privateFiles = privatePathsOf([...groups, ...nodes]);
-  const uses = templateUses([{ groups: () => groups, nodes: () => nodes }], secret.union(privateFiles));
+  const secret = privatePathsOf([...groups, ...nodes]);
+  const uses = templateUses([{ groups: () => groups, nodes: () => nodes }], secret);
   const files = directory.siteFiles();
   return changedFiles({
-    privateFiles: [...privateFiles],
     groups: pairs(own.groups, later.groups, (name) => directory.group(name)).map(({ before, after }) =>
       diffGroup(before, after, secret),
     ),

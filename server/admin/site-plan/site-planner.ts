@@ -10,7 +10,7 @@ import type { ImageCatalog } from "../../state/model/image.ts";
 import { inherited } from "../../state/model/inherited.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { PlanResponse, RemainingStep, SiteFilesResponse } from "../../state/model/responses/changes.ts";
-import { secretPathsOf } from "../../state/model/settings/secret-files.ts";
+import { privatePathsOf } from "../../state/model/settings/secret-files.ts";
 import {
   bytesOf,
   isPartOf,
@@ -62,7 +62,7 @@ export class SitePlanner {
     const { config, directory } = this.#deps;
     const entries = [...directory.siteFiles().values()];
     const inEffect = new Set(entriesInEffect(config, directory.siteFiles(), () => true));
-    const uses = templateUses([directory], secretPathsOf([...directory.groups(), ...directory.nodes()]));
+    const uses = templateUses([directory], privatePathsOf([...directory.groups(), ...directory.nodes()]));
     const hasPassword = (entry: SiteEntry, text = bytesOf(entry).toString()): boolean =>
       kindOf(entry.path) === "slurm" && withoutPasswords(text) !== text;
     return {
@@ -177,7 +177,7 @@ export class SitePlanner {
     review: SiteReview,
   ): PlanResponse {
     const directories = changes.length === 0 ? [] : [this.#deps.directory, target.directory];
-    const uses = templateUses(directories, target.secret.union(new Set(answer.privateFiles)));
+    const uses = templateUses(directories, target.secret);
     const warnings = [...(answer.warnings ?? []), ...review.warnings];
     const remaining = this.#remaining(answer, review);
     const { config, slurm } = this.#deps;

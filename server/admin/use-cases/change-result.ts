@@ -8,7 +8,7 @@ import { FileDiffs, isFileContent } from "../../state/model/file-diffs.ts";
 import { type Consent, refuseHazards } from "../../state/model/hazards.ts";
 import { planLines, type ShownChange } from "../../state/model/plan-text.ts";
 import type { ChangeResult, Hazard } from "../../state/model/responses/changes.ts";
-import { hiddenPathsOf, privatePathsOf } from "../../state/model/settings/secret-files.ts";
+import { privatePathsOf } from "../../state/model/settings/secret-files.ts";
 import type { Author } from "../../state/store/history-store.ts";
 
 export type ChangeDeps = { inventory: Inventory };
@@ -59,6 +59,6 @@ export async function describeAndCommit(
 function linesWithDiffs(change: Change, directory: Directory, effects: ShownChange): string[] {
   const saved = [...change.savedGroups, ...change.updated].map(({ after }) => after);
   const owners = [...directory.groups(), ...directory.nodes(), ...change.added, ...saved];
-  const differences = differencesOf(change, hiddenPathsOf(owners));
-  return planLines({ ...differences, ...effects }, new FileDiffs([...privatePathsOf(owners)]));
+  const differences = differencesOf(change, privatePathsOf(owners));
+  return planLines({ ...differences, ...effects }, new FileDiffs());
 }

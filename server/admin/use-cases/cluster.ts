@@ -35,7 +35,7 @@ import type {
   RollbackRequest,
 } from "../../state/model/requests.ts";
 import type { FileDiff, HistoryEntryResponse, PlanResponse } from "../../state/model/responses/changes.ts";
-import { privatePathsOf, secretPathsOf } from "../../state/model/settings/secret-files.ts";
+import { privatePathsOf } from "../../state/model/settings/secret-files.ts";
 import type { Author, HistoryStore } from "../../state/store/history-store.ts";
 import { filesOfChange } from "../site-plan/history-files.ts";
 import { itemsOfError, skipWarning } from "../site-plan/needed-items.ts";
@@ -164,7 +164,7 @@ export class ClusterUseCases {
     const oldest = entries.findLast(({ lines }) => lines.some((line) => line.includes(".content ")));
     if (oldest === undefined) return entries;
     const { owners } = await this.#history.secretsAfter(oldest.number);
-    const secretPaths = this.#inventory.secretPaths().union(secretPathsOf(owners));
+    const secretPaths = this.#inventory.secretPaths().union(privatePathsOf(owners));
     return mapInSlices(entries, (entry) => historyWithoutSecrets(entry, secretPaths));
   }
 
@@ -236,15 +236,7 @@ export class ClusterUseCases {
 
   async #planDraft(draft: Draft, view: InventoryView): Promise<Plan> {
     const { isUp, newTemplateErrors } = this.#inventory;
-    const {
-      description,
-      warnings = [],
-      suspects = [],
-      check: checkInventory,
-      hash,
-      siteFiles,
-      skipped,
-    } = draft;
+    const { description, warnings = [], check: checkInventory, hash, siteFiles, skipped } = draft;
     const proposal = this.#site.propose(siteFiles, skipped);
     const tooLarge = sizeErrors(description, view.directory);
     if (tooLarge.length > 0) await checkInventory(tooLarge);
@@ -294,9 +286,6 @@ export class ClusterUseCases {
     if (allWarnings.length > 0) answer.warnings = allWarnings;
     const hazards = await this.#inventory.hazards(target);
     if (hazards.length > 0) answer.hazards = hazards;
-    const owners = [view.directory, target.directory].flatMap((each) => [...each.groups(), ...each.nodes()]);
-    const privateFiles = privatePathsOf(owners).union(new Set(suspects));
-    if (privateFiles.size > 0) answer.privateFiles = [...privateFiles];
     await this.#inventory.checkServers(target);
     const shown = withLiveUpdates(answer);
     const plan = { target, proposal, answer: this.#site.complete(shown, target, proposal, review) };

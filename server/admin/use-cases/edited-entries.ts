@@ -11,12 +11,7 @@ import { allGroup } from "../../state/model/lineage.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { Group } from "../../state/model/node.ts";
 import type { EditRequest, EntriesRequest } from "../../state/model/requests.ts";
-import {
-  hiddenPathsOf,
-  privatePathsOf,
-  withKeptSecrets,
-  withoutSecrets,
-} from "../../state/model/settings/secret-files.ts";
+import { privatePathsOf, withKeptSecrets, withoutSecrets } from "../../state/model/settings/secret-files.ts";
 import { readSettings } from "../../state/model/settings/settings.ts";
 import { existingGroup } from "./groups.ts";
 
@@ -70,10 +65,8 @@ function storedGroup(name: string, directory: Directory): Group | undefined {
   return directory.group(name) ?? (name === allGroup ? { name, kernelArguments: [] } : undefined);
 }
 
-/** Returns the paths of the secrets, and of the files that may be secrets without a mark. */
 function hiddenPaths(directory: Directory): ReadonlySet<string> {
-  const owners = [...directory.groups(), ...directory.nodes()];
-  return hiddenPathsOf(owners).union(privatePathsOf(owners));
+  return privatePathsOf([...directory.groups(), ...directory.nodes()]);
 }
 
 function visible<Owner extends Group>(owner: Owner, hidden: ReadonlySet<string>): Owner {

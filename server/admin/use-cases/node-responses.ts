@@ -2,7 +2,7 @@ import type { BondReport, Hardware, StorageReport } from "../../../common/contra
 import { gpuName } from "../../../common/gpus.ts";
 import type { LoaderKind } from "../../state/model/arch.ts";
 import { type ImageVersion, referenceOf } from "../../state/model/image.ts";
-import { secretFiles, withoutSecrets } from "../../state/model/settings/hidden.ts";
+import { withoutSecrets } from "../../state/model/settings/hidden.ts";
 import type { Inherited } from "../../state/model/inherited.ts";
 import { jobsWord } from "../../state/model/job-rules.ts";
 import type { IdentityResponse } from "../../state/model/responses/identities.ts";
@@ -30,6 +30,7 @@ import { withDiskProblems } from "../../state/model/health.ts";
 import { storageWord } from "../../state/model/storage-word.ts";
 import type { NodeStatus } from "../../netboot/tracker/node-status.ts";
 import type { BootValues } from "../../state/model/running-nodes.ts";
+import { privatePathsIn } from "../../state/model/settings/secret-files.ts";
 
 /** What is shown of a node besides its settings. */
 export type NodeFacts = {
@@ -137,7 +138,9 @@ export function groupResponse(
 
 /** No secret of them is in here. */
 function shownSettings(settings: Settings | undefined, lineage: Lineage): { settings?: Settings } {
-  return settings === undefined ? {} : { settings: withoutSecrets(settings, secretFiles(settings, lineage)) };
+  return settings === undefined
+    ? {}
+    : { settings: withoutSecrets(settings, privatePathsIn({ settings }, lineage)) };
 }
 
 function optionResponses(options: readonly DhcpOption[] = []): OptionResponse[] {

@@ -3,7 +3,7 @@ import { configuredOptions } from "../../netboot/dhcp/option-settings.ts";
 import { optionNameAndText } from "../../state/dhcp-options/option-text.ts";
 import type { NodeOriginsResponse, OriginResponse } from "../../state/model/responses/nodes.ts";
 import { settingOrigins } from "../../state/model/settings/effective.ts";
-import { hiddenText, isSecret, secretFiles } from "../../state/model/settings/hidden.ts";
+import { hiddenText, isSecret } from "../../state/model/settings/hidden.ts";
 import { keptArguments, omittedArguments } from "../../state/model/kernel-arguments.ts";
 import { inherited } from "../../state/model/inherited.ts";
 import { networkOf } from "../../state/model/network.ts";
@@ -12,6 +12,7 @@ import { pathText, shapeAt } from "../../state/model/settings/path.ts";
 import { settingText } from "../../state/model/settings/text.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { derivedValue } from "../../state/model/settings/derived-addresses.ts";
+import { privatePathsIn } from "../../state/model/settings/secret-files.ts";
 
 type Deps = Pick<UseCaseDeps, "config" | "directory" | "bootPlans">;
 
@@ -75,7 +76,7 @@ function dhcpOptions({ config, directory }: Deps, node: ClusterNode): OriginResp
 }
 
 function settings({ directory }: Deps, node: ClusterNode): OriginResponse[] {
-  const secret = secretFiles(node.settings, directory.lineage(node.groups));
+  const secret = privatePathsIn(node, directory.lineage(node.groups));
   return settingOrigins(node, directory).map((origin) => {
     const { path, from } = origin;
     const shape = shapeAt(path);

@@ -14,6 +14,11 @@ import type { ClusterNode } from "../../state/model/node.ts";
 import type { RenderedFile, RenderResponse } from "../../state/model/responses/boots.ts";
 import { referenceOf } from "../../state/model/image.ts";
 import type { UseCaseDeps } from "./deps.ts";
+import { effectiveSettings } from "../../state/model/settings/effective.ts";
+import { contentOf } from "../../state/model/settings/file-content.ts";
+import { privatePathsIn } from "../../state/model/settings/secret-files.ts";
+import { isPrivateFile } from "../../state/model/settings/secret-kinds.ts";
+import type { NodeFile } from "../../state/model/settings/settings.ts";
 
 type Deps = Pick<
   UseCaseDeps,
@@ -48,7 +53,15 @@ export async function renderNode(
   }
   const [mac = parseMac("00:00:00:00:00:00") ?? ("" as never)] = node.macs;
   const firmware = wanted === "amd64" ? undefined : deps.tracker.bootFactsOf(node).firmware;
-  const files = await deps.overlay(node, undefined, image);
+  const { files: entries = {} } = effectiveSettings(node, directory);
+  const hidden = privatePathsIn(node, directory.lineage(node.groups));
+  // Only the result of a template shows whether it holds a well-known secret.
+  const isPrivate = ({ path: place, content }: OverlayFile, entry: NodeFile): boolean =>
+    entry.secret ?? (hidden.has(place) || isPrivateFile(place, { content: contentOf(content) }));
+  const files = (await deps.overlay(node, undefined, image)).map((file) => {
+    const entry = file.place === "root" ? entries[file.path] : undefined;
+    return entry !== undefined && isPrivate(file, entry) ? { ...file, secret: true } : file;
+  });
   return {
     node: node.name,
     image: image === undefined ? reference : referenceOf(image),

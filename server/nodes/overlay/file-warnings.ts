@@ -4,41 +4,28 @@ import type { Directory } from "../../state/model/directory.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
-import { contentOf, type FileContent } from "../../state/model/settings/file-content.ts";
-import { secretKindOf } from "../../state/model/settings/secret-kinds.ts";
+import { contentOf } from "../../state/model/settings/file-content.ts";
 import type { NodeFile } from "../../state/model/settings/settings.ts";
 import { sshdConfigFile } from "../../state/model/settings/sshd.ts";
 import { includesOwnFiles } from "./files/kept-includes.ts";
 import type { NodeFiles } from "./node-files.ts";
 
-/** Returns a warning for each of the nodes' files that publishes a well-known secret, or may disable a file of Provision. */
+/** Returns a warning for each of the nodes' files that may disable a file of Provision. */
 export function fileWarnings(
   nodeFiles: Pick<NodeFiles, "siteFilesAt">,
   nodes: readonly ClusterNode[],
   directory: Directory,
 ): string[] {
-  const kinds = new Map<string, Map<FileContent, string | undefined>>();
-  const warningsOf = (node: ClusterNode, path: string, { content, link, secret }: NodeFile): string[] => {
+  const warningsOf = (node: ClusterNode, path: string, { content, link }: NodeFile): string[] => {
     if (link !== undefined)
       return includesOwnFiles(path) || path === sshdConfigFile
         ? [`${path}: the image's file includes Provision's configuration; make sure that ${link} does too`]
         : [];
-    if (content === undefined) {
-      const [file] =
-        path === sshdConfigFile
-          ? (orUndefined(() => nodeFiles.siteFilesAt(node, directory, [path])) ?? [])
-          : [];
-      return file === undefined
-        ? []
-        : sshdWarningsOf({ files: { [path]: { content: contentOf(file.content) } } });
-    }
-    if (secret !== undefined) return [];
-    const kind = kinds
-      .getOrInsertComputed(path, () => new Map())
-      .getOrInsertComputed(content, () => secretKindOf(path, content));
-    return kind === undefined
+    if (content !== undefined || path !== sshdConfigFile) return [];
+    const [file] = orUndefined(() => nodeFiles.siteFilesAt(node, directory, [path])) ?? [];
+    return file === undefined
       ? []
-      : [`${path} holds ${kind}; set secret to true, or to false if all users may read it`];
+      : sshdWarningsOf({ files: { [path]: { content: contentOf(file.content) } } });
   };
   const known = new Map<object, string[]>();
   const found = new Map<string, string[]>();

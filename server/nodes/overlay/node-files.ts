@@ -30,6 +30,7 @@ import { RunningNodes } from "../../state/model/running-nodes.ts";
 import { noPrograms, type OverlayIdentity, OverlayInputs, withoutSecrets } from "./overlay-inputs.ts";
 import { makePrograms, type Programs } from "./programs.ts";
 import { errorMessages, TrialRenderings } from "./trial-renderings.ts";
+import { isPrivateFile } from "../../state/model/settings/secret-kinds.ts";
 
 /** The parts of the inventory from which a node's files were rendered. `own` is compared by identity. */
 export type Dependencies = { own: readonly unknown[]; hosts: string; templates: readonly InventoryDigests[] };
@@ -153,7 +154,7 @@ export class NodeFiles {
       programs: await this.#programsFor(own.image),
     });
     const { rendered } = await this.#renderOwn(input, (path, error) => {
-      throw fileError(error, input.settings.files?.[path]?.secret);
+      throw fileError(error, input.settings.files?.[path]);
     });
     const contributed = contributedFiles(await this.#sourcesFor(input), node, directory).files;
     return overlayFiles(this.#templates, { ...input, rendered, contributed }, this.#common);
@@ -175,11 +176,14 @@ export class NodeFiles {
     });
   }
 
-  /** Renders some entries of a node's setting `files`. @throws AppError("invalid") */
+  /** Renders some entries of a node's setting `files` for a check. Each private file counts as secret. @throws AppError("invalid") */
   siteFilesAt(node: ClusterNode, directory: Directory, paths: readonly string[]): OverlayFile[] {
     if (paths.length === 0) return [];
     const input = this.#inputs.of(node, directory, withoutSecrets(node, noPrograms));
-    return ownFiles(input.settings, nodeView(input, []), input.ownTemplates, paths);
+    return ownFiles(input.settings, nodeView(input, []), input.ownTemplates, paths).map((file) => ({
+      ...file,
+      secret: isPrivateFile(file.path, input.settings.files?.[file.path] ?? {}),
+    }));
   }
 
   /** Adds the configuration of sshd that Provision generates for a node with these files. */

@@ -153,9 +153,9 @@ function renderOwnTemplates(
   templates: Templates | undefined,
 ): void {
   const values = siteView(settings, view);
-  for (const { template, secret } of Object.values(settings.files ?? {})) {
+  for (const { template, ...fields } of Object.values(settings.files ?? {})) {
     if (template !== undefined && templates !== undefined)
-      renderOwnTemplate(templates, { template, secret }, values);
+      renderOwnTemplate(templates, { ...fields, template }, values);
   }
 }
 

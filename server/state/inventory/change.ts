@@ -1,5 +1,6 @@
 import type { Ipv4, Subnet } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
+import type { Suspect } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import type { DnsRecords } from "../model/dns-records.ts";
 import type { HttpService } from "../model/http-service.ts";
@@ -73,6 +74,7 @@ export type Change = {
   savedServices: readonly { before: HttpService | undefined; after: HttpService }[];
   removedServices: readonly HttpService[];
   siteFiles: readonly SiteFileUpdate[];
+  suspects?: readonly Suspect[] | undefined;
 };
 
 /** The maximum number of a change's lines that the history stores. */

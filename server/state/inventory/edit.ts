@@ -23,6 +23,7 @@ import { expandMacs, expandPerNodeFields } from "./per-node.ts";
 import { validateChange, validateValues } from "./validate/change.ts";
 import { below, ErrorList, type Report } from "./validate/report.ts";
 import { allGroup, allIsImplied } from "../model/lineage.ts";
+import { secretMarker } from "./file-access.ts";
 
 /** Applies a request to these nodes, and returns all of them, changed or not. @throws AppError("invalid") with all errors */
 export function editNodes(
@@ -40,6 +41,7 @@ export function editNodes(
   const names =
     request.rename === undefined ? [] : newNames(request.rename, nodes.length, below(report, ["rename"]));
   if (nodes.length > limits.errors) errors.throwIfAny(rejection.updateNodes(request.range));
+  const mark = secretMarker(view.directory);
   // Nodes that shared a list of groups share the new one too.
   const groupLists = new Map<readonly string[], readonly string[]>();
   const updated = nodes.map((before, index) => {
@@ -60,9 +62,9 @@ export function editNodes(
       sshPublicKey,
       addedAtMs,
     };
-    return { before, after: withNodeArguments(after, request, view) };
+    return { before, after: mark(withNodeArguments(after, request, view), before) };
   });
-  validateEdit({ updated }, view, errors);
+  validateEdit({ updated }, request, view, errors);
   errors.throwIfAny(rejection.updateNodes(request.range));
   return updated;
 }
@@ -100,9 +102,9 @@ export function editGroup(before: Group | undefined, request: GroupRequest, view
     ...(groups.length === 0 ? {} : { groups }),
     ...commonEditor(request, view, errors.report)(before ?? { kernelArguments: [] }),
   };
-  const after = withGroupArguments(edited, request, view);
+  const after = secretMarker(view.directory)(withGroupArguments(edited, request, view), before);
   rejectCountedAddresses(after.settings, errors.report);
-  validateEdit({ savedGroups: [{ before, after }] }, view, errors);
+  validateEdit({ savedGroups: [{ before, after }] }, request, view, errors);
   errors.throwIfAny(rejection.group(request.name));
   return after;
 }
@@ -116,10 +118,16 @@ const editedLists: ReadonlyMap<string, string> = new Map([
  * Validates a change against the whole inventory, and adds its errors to the list.
  * An invalid value that the request gives to all its nodes is not repeated for each of them.
  */
-export function validateEdit(change: Partial<Change>, view: InventoryView, errors: ErrorList): void {
+export function validateEdit(
+  change: Partial<Change>,
+  { privateFiles = [] }: CommonFields,
+  view: InventoryView,
+  errors: ErrorList,
+): void {
+  const suspects = privateFiles.map((path) => ({ path, reason: "other users cannot read the local file" }));
   const reported = new Set(errors.list().map(({ path: [field = ""] }) => editedLists.get(field) ?? field));
   const repeated = new Set(["image", "kernelArguments", "groups"].filter((field) => reported.has(field)));
-  for (const { path, message, reason } of validateChange({ ...noChange, ...change }, view))
+  for (const { path, message, reason } of validateChange({ ...noChange, ...change, suspects }, view))
     if (!repeated.has(path[2] ?? "")) errors.report(path, message, reason);
 }
 

@@ -21,8 +21,6 @@ export type Described = {
 export type ReadDescription = {
   description: Description;
   warnings?: readonly string[];
-  /** The paths of the nodes' files that may be secrets without a mark. */
-  suspects?: readonly string[];
   check: (errors: readonly ValidationError[]) => Promise<void>;
 };
 

@@ -9,7 +9,7 @@ import type { ClusterNode, SshHostKey } from "../model/node.ts";
 import { shortened } from "../model/plan-text.ts";
 import type { Hazard } from "../model/responses/changes.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
-import { secretPathsOf } from "../model/settings/secret-files.ts";
+import { privatePathsOf } from "../model/settings/secret-files.ts";
 import type { EffectiveSettings, Settings } from "../model/settings/settings.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
 import type { HistoryWrites, InventoryChange, NodeStore } from "../store/node-store.ts";
@@ -130,7 +130,7 @@ export class Inventory {
   /** Returns the paths of the files and fields that are secret now. */
   secretPaths(): ReadonlySet<string> {
     const { directory } = this.#deps;
-    return secretPathsOf([...directory.groups(), ...directory.nodes()]);
+    return privatePathsOf([...directory.groups(), ...directory.nodes()]);
   }
 
   /** Returns the whole inventory, including secrets. */

@@ -1,11 +1,12 @@
 import type { Mac } from "../../base/lib/mac.ts";
 import type { Directory } from "../model/directory.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
-import { isSecret, secretFiles } from "../model/settings/hidden.ts";
+import { isSecret } from "../model/settings/hidden.ts";
 import { linkSections } from "../model/settings/link-addresses.ts";
 import { pathText } from "../model/settings/path.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import type { Report } from "./validate/report.ts";
+import { privatePathsIn } from "../model/settings/secret-files.ts";
 
 // A copy of a node must not get what belongs to one machine: it would take that machine's address, or switch its power.
 
@@ -24,7 +25,7 @@ export function copyOf(model: ClusterNode, { lineage }: Directory): Copy {
   if (omittedKernelArguments !== undefined) values.omittedKernelArguments = omittedKernelArguments;
   if (options !== undefined) values.options = options;
   const omitted: string[] = [];
-  const secret = secretFiles(model.settings, lineage(groups));
+  const secret = privatePathsIn(model, lineage(groups));
   const isIndividual = (path: readonly string[], value: unknown): boolean => {
     const [section = "", name = "", field] = path;
     if (section === "files") return secret.has(name) && model.settings?.files?.[name]?.content !== undefined;

@@ -22,6 +22,7 @@ import { readNote } from "./note.ts";
 import { expandPerNodeFields } from "./per-node.ts";
 import { addressError } from "./validate/change.ts";
 import { below, ErrorList, type Report } from "./validate/report.ts";
+import { secretMarker } from "./file-access.ts";
 
 /** Returns the nodes that a request would add, and stores nothing. @throws AppError("invalid") with all errors */
 export async function planNewNodes(request: AddNodesRequest, view: InventoryView): Promise<NewNode[]> {
@@ -64,7 +65,7 @@ export async function planNewNodes(request: AddNodesRequest, view: InventoryView
     return withOwnMacs(node, original);
   });
 
-  if (ips !== undefined) validateEdit({ added }, view, errors);
+  if (ips !== undefined) validateEdit({ added }, request, view, errors);
   errors.throwIfAny(rejection.addNodes(request.range));
   return added;
 }
@@ -164,7 +165,7 @@ function sharedValues(
   const groups = editedGroups(copied?.groups ?? [], request, view.directory);
   const applyRequest = commonEditor(request, view, report);
   const values = applyRequest(copied ?? { kernelArguments: [] });
-  const shared = withNodeArguments({ ...values, groups }, request, view);
+  const shared = secretMarker(view.directory)(withNodeArguments({ ...values, groups }, request, view));
   if (original !== undefined) checkDiskSerials(shared.settings, original, report);
   return shared;
 }

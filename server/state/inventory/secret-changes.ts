@@ -1,12 +1,11 @@
 import { AppError } from "../../base/lib/errors.ts";
 import type { Directory } from "../model/directory.ts";
-import type { ClusterNode } from "../model/node.ts";
 import type { PlanResponse } from "../model/responses/changes.ts";
-import { effectiveSettings } from "../model/settings/effective.ts";
-import { secretPathsOf, secretsOf } from "../model/settings/secret-files.ts";
-import { copyKeyOf } from "../model/settings/secret-kinds.ts";
+import { markedPathsOf, secretsOf } from "../model/settings/secret-files.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import type { Target } from "./target.ts";
+import { fileInventoryOf } from "./file-access.ts";
+import { publishedFiles } from "./validate/changed-files.ts";
 
 type SecretChange = NonNullable<PlanResponse["secrets"]>[number];
 type Note = (change: SecretChange["change"], path: string, owner: string) => void;
@@ -18,16 +17,17 @@ export function secretChanges(
   stored: Directory,
   isRollback: boolean,
 ): Pick<PlanResponse, "secrets"> {
-  const paths = secretPathsOf([...stored.groups(), ...stored.nodes()]);
-  if (paths.size === 0) return {};
+  const paths = markedPathsOf([...stored.groups(), ...stored.nodes()]);
   const found = new Map<string, SecretChange & { owners: string[] }>();
   const note: Note = (change, path, owner) => {
     // A cluster file that has another value states it on purpose.
     if (change !== "replaced" || isRollback)
       found.getOrInsert(`${change} ${path}`, { path, change, owners: [] }).owners.push(owner);
   };
-  noteLost(target, paths, note);
-  notePublished(target, stored, paths, note);
+  if (paths.size > 0) noteLost(target, paths, note);
+  // Any other change that would publish a file is invalid.
+  for (const { path, holders } of isRollback ? publishedFiles(stored, fileInventoryOf(target.directory)) : [])
+    for (const { kind, name } of holders) if (kind === "node") note("published", path, name);
   return found.size === 0 ? {} : { secrets: [...found.values()] };
 }
 
@@ -47,7 +47,6 @@ export function checkSecrets(
     if (!force) refuse("publish", published, "force the rollback if all users may read them");
     return;
   }
-  refuse("publish", published, "set secret to true, or to false if all users may read the file");
   if (force) return;
   // A node's secrets go with the node, but a group that is missing may only have been renamed.
   const isOmitted = (path: string, name: string): boolean => {
@@ -85,39 +84,6 @@ function noteLost(target: Target, paths: ReadonlySet<string>, note: Note): void 
     for (const [path, value] of valuesOf(before, paths)) {
       if (now.get(path) === value || moved.has(value)) continue;
       note(now.has(path) ? "replaced" : "removed", path, `${prefix}${(after ?? before)?.name}`);
-    }
-  }
-}
-
-/** Notes the files that nodes would get without the field `secret`, although their path, content or template is secret now. */
-function notePublished(target: Target, stored: Directory, paths: ReadonlySet<string>, note: Note): void {
-  const contents = new Set<string | undefined>();
-  const templates = new Set<string | undefined>();
-  const filesOf = (node: ClusterNode | undefined, directory: Directory) =>
-    (node && effectiveSettings(node, directory).files) ?? {};
-  for (const node of stored.nodes()) {
-    const files = filesOf(node, stored);
-    for (const path of paths) {
-      const { secret, content, template } = files[path] ?? {};
-      if (secret === true && template !== undefined) templates.add(template);
-      if (secret === true && content !== undefined) contents.add(copyKeyOf(content));
-    }
-  }
-  contents.delete(undefined);
-  for (const node of target.directory.nodes()) {
-    const [before, after] = [filesOf(stored.byId(node.id), stored), filesOf(node, target.directory)];
-    for (const [path, file] of Object.entries(after)) {
-      const old = before[path];
-      const getsSecretTemplate = templates.has(file.template) && file.template !== old?.template;
-      if (!getsSecretTemplate && !target.secret.has(path)) continue;
-      if (file.secret !== undefined || file.link !== undefined) continue;
-      const key = copyKeyOf(file.content ?? "");
-      if (
-        getsSecretTemplate ||
-        old?.secret === true ||
-        (contents.has(key) && key !== copyKeyOf(old?.content ?? ""))
-      )
-        note("published", path, node.name);
     }
   }
 }

@@ -5,7 +5,7 @@ import type { Mac } from "../../base/lib/mac.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
-import { hiddenPathsOf, secretPathsOf, withKeptSecrets } from "../model/settings/secret-files.ts";
+import { privatePathsOf, withKeptSecrets } from "../model/settings/secret-files.ts";
 import { asNode, type Change, type InventoryView, noChange } from "./change.ts";
 import { freeIps, addressesInSettings } from "./free-addresses.ts";
 import { continuedNodes, machineIdChooser } from "./identities.ts";
@@ -20,6 +20,7 @@ import { below, ErrorList, type Report } from "./validate/report.ts";
 import { parseReference } from "../model/image-reference.ts";
 import { definedImages } from "../model/site-files.ts";
 import { siteFileUpdates } from "./site-file-change.ts";
+import { secretMarker } from "./file-access.ts";
 
 /** The change that leads to a desired state, and the resulting inventory. */
 export type Target = Change &
@@ -42,8 +43,8 @@ export async function planTarget(
 ): Promise<{ target: Target; errors: readonly ValidationError[] }> {
   const { directory } = view;
   const owners = [...described.groups, ...described.nodes, ...directory.groups(), ...directory.nodes()];
-  const secret = hiddenPathsOf(owners);
-  const leftOut = described.hasSecrets === true ? new Set<string>() : secretPathsOf(owners);
+  const secret = privatePathsOf(owners);
+  const leftOut = described.hasSecrets === true ? new Set<string>() : secret;
   const errors = new ErrorList();
   const given = {
     groups: described.groups,
@@ -51,7 +52,14 @@ export async function planTarget(
   };
   const wanted = described.merge === true ? withStored(given, view, errors.report) : given;
   const named = described.isFormer === true ? wanted.matches : withMachines(wanted.matches, described, view);
-  const groups = wanted.groups.map((group) => withSettings(group, directory.group(group.name), leftOut));
+  const { siteFiles = directory.siteFiles() } = described;
+  const wantedGroups = new Map(wanted.groups.map((group) => [group.name, group]));
+  const mark = secretMarker(directory, { lineage: lineagesOf((name) => wantedGroups.get(name)), siteFiles });
+  const complete = <T extends Group | DescribedNode>(
+    desired: T,
+    before: Group | ClusterNode | undefined,
+  ): T => (described.isFormer === true ? desired : mark(withSettings(desired, before, leftOut), before));
+  const groups = wanted.groups.map((group) => complete(group, directory.group(group.name)));
   const ips = addressesOf(named, groups, view, errors.report);
   // The values that the file omits stay with the name, but the identity follows the machine.
   const pinned = new Map(
@@ -63,7 +71,7 @@ export async function planTarget(
   }));
   const continued = continuedNodes(entries, directory);
   const matches = named.map(({ desired, before }, at) => ({
-    desired: before === undefined ? desired : withSettings(desired, before, leftOut),
+    desired: complete(desired, before),
     before: continued[at],
   }));
   const machineIdOf = machineIdChooser(view, [...pinned.values()]);
@@ -76,7 +84,6 @@ export async function planTarget(
     named.flatMap(({ desired, before }) => ((desired.ip ?? before?.ip) === undefined ? [desired.name] : [])),
   );
   const target = targetOf({ groups, nodes, matches, secret, chosenAddresses, view });
-  const { siteFiles = directory.siteFiles() } = described;
   target.directory.applySiteFiles(siteFiles);
   target.siteFiles = siteFileUpdates(directory.siteFiles(), siteFiles);
   // An image can be built only after its definition has been applied.
@@ -86,7 +93,12 @@ export async function planTarget(
     return (version === undefined && defined.has(name)) || view.hasImage(reference);
   };
   await pollSockets();
-  const found = validateChange(target, { ...view, hasImage }, target.directory, described.isFormer);
+  const found = validateChange(
+    { ...target, suspects: described.suspects },
+    { ...view, hasImage },
+    target.directory,
+    described.isFormer,
+  );
   for (const { desired, before } of matches) checkIdentity(desired, before, errors.report);
   const services = planServices(described, { stored: directory, proposed: target.directory }, errors.report);
   return { target: { ...target, ...services }, errors: [...errors.list(), ...found] };

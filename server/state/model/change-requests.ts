@@ -82,6 +82,11 @@ const commonFields = {
   /** Applied in order, after `settings`. */
   settingEdits: list(settingEdit).exactOptional(),
   bmcMoved,
+  privateFiles: list(text)
+    .exactOptional()
+    .describe(
+      "The paths in `files` whose content comes from a file that other users cannot read. The request fails if all users of a node could read one that does not set `secret`.",
+    ),
   dryRun: flag,
 };
 

@@ -2,6 +2,7 @@ import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { DescribedService } from "./http-service.ts";
 import type { ClusterNode, Group, SshHostKey } from "./node.ts";
 import type { SiteFiles } from "./site-files.ts";
+import type { FileContent } from "./settings/file-content.ts";
 
 /** The desired state of the inventory: every group, node and service. Values that the head generates may be absent. */
 export type Description = {
@@ -10,6 +11,7 @@ export type Description = {
   services?: readonly DescribedService[];
   /** If absent, the stored files are kept. */
   siteFiles?: SiteFiles;
+  suspects?: readonly Suspect[];
   /** True if the input includes secrets. Otherwise, a secret file that has no content in the input keeps its stored content. */
   hasSecrets?: true;
   /** True if this is an earlier state of the same inventory, as in a rollback. */
@@ -19,6 +21,9 @@ export type Description = {
   /** True if the stored services are kept although the description omits them. */
   keepsServices?: true;
 };
+
+/** A file whose source suggests that it is private. Without `content`, this applies to any new content at the path. */
+export type Suspect = { path: string; content?: FileContent; reason: string };
 
 export type DescribedNode = Omit<ClusterNode, "id" | "ip" | "machineId" | "sshPublicKey" | "addedAtMs"> & {
   /** If absent, the node keeps its address. A new node gets the lowest free address. */

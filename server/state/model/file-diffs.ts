@@ -19,18 +19,11 @@ const searchMs = { each: 100, all: 2000 };
 export class FileDiffs {
   readonly #known = new Map<string | undefined, Map<string | undefined, Difference>>();
   readonly #shownLines = { changed: 0, added: 0 };
-  readonly #privateFiles: ReadonlySet<string | undefined>;
   #spentMs = 0;
-
-  constructor(privateFiles: readonly string[] = []) {
-    this.#privateFiles = new Set(privateFiles);
-  }
 
   /** Returns undefined if the value is not the content of a file, or is secret. */
   ofValue({ path, before, after }: ValueChange): Difference | undefined {
     if (nodeFileOf(path) === undefined || before === hiddenText || after === hiddenText) return undefined;
-    if (this.#privateFiles.has(nodeFileOf(path)))
-      return noted("may be private; secret: false shows its lines");
     // The entry of a file whose own name ends in ".content" has a similar path.
     return isContent(before) && isContent(after) ? this.#of({ before, after }) : undefined;
   }
@@ -82,9 +75,8 @@ export async function changedFiles({
   groups,
   nodes,
   siteFiles = [],
-  privateFiles,
-}: Pick<PlanResponse, "groups" | "nodes" | "siteFiles" | "privateFiles">): Promise<FileDiff[]> {
-  const diffs = new FileDiffs(privateFiles);
+}: Pick<PlanResponse, "groups" | "nodes" | "siteFiles">): Promise<FileDiff[]> {
+  const diffs = new FileDiffs();
   const owned = [...groups.map((group) => ({ ...group, name: `@${group.name}` })), ...nodes].flatMap(
     ({ name, change, values }) => (change === "removed" ? [] : values.map((value) => ({ name, value }))),
   );

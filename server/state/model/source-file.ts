@@ -10,7 +10,7 @@ export const sourceFileSchema = z.strictObject({
     .boolean()
     .exactOptional()
     .describe(
-      "Whether fewer users can read the file than the site's other files. Its entry must then set `secret`.",
+      "Whether fewer users can read the file than the cluster file. Its entry must then set `secret` or `mode`.",
     ),
   link: text.exactOptional().describe("The target of a symbolic link."),
 });

@@ -208,6 +208,13 @@ export const headKinds = {
     level: "notice",
     check: "shared space",
   },
+  "readable-secret": {
+    meaning: "All users of some nodes can read a stored key or password, and its entry does not state that",
+    remedy:
+      "set files.PATH.secret=true where the content is set, with owner if a service does not read it as root; or state its mode",
+    level: "notice",
+    check: "private files",
+  },
   backup: {
     meaning: "The last backup has failed",
     remedy: "fix the cause, then run provision backup",

@@ -22,6 +22,7 @@ import type { HistoryWrites } from "./node-store.ts";
 import { forgetSessions } from "./removed-machines.ts";
 import { insertInto, type SqlValue, type Write } from "./statements.ts";
 import type { StoredEntry } from "../model/site-files.ts";
+import { isPrivateFile } from "../model/settings/secret-kinds.ts";
 
 /** The user and command behind a change or an action. */
 export type Author = { user: string; command: string };
@@ -67,7 +68,8 @@ const forgetLarge =
   "where total > ? order by number desc limit 1)";
 const forgetKeys = "delete from removed_nodes where change < (select min(number) from history)";
 
-const secretMark = '"secret":true';
+/** The text of a stored list of files has one of these if an entry states that its file is private. */
+const privacyMarks = ['"secret":true', '"mode":'];
 
 const addAction = `${insertInto("actions", ["at_ms", "user", "command", "summary", "error"])} returning sequence`;
 const updateAction = "update actions set summary = ?, error = ? where sequence = ?";
@@ -228,9 +230,9 @@ export class HistoryStore {
     return { nodes, groups, services, siteFiles, learned };
   }
 
-  /** Returns the secret files, and the paths of the private site files, that the changes after `number` have replaced or removed. */
+  /** Returns the private files, and the paths of the private site files, that the changes after `number` have replaced or removed. */
   async secretsAfter(number: number): Promise<{ owners: Pick<Group, "settings">[]; sitePaths: Set<string> }> {
-    const marks = [secretMark, '"private":true'];
+    const marks = [...privacyMarks, '"private":true'];
     const rows = await this.#database.db
       .selectFrom("history")
       .select("before")
@@ -242,7 +244,9 @@ export class HistoryStore {
     const pause = pacer();
     const lists = new Map<string, PackedFiles>();
     const addSecrets = (files: PackedFiles): void => {
-      const secrets = Object.entries(files).filter(([, file]) => file?.secret === true);
+      const secrets = Object.entries(files).filter(([path, file]) =>
+        isPrivateFile(path, { secret: file?.secret, mode: file?.mode }),
+      );
       lists.set(JSON.stringify(secrets), Object.fromEntries(secrets));
     };
     const sitePaths = new Set<string>();
@@ -253,7 +257,7 @@ export class HistoryStore {
       for (const [path, entry] of siteFiles) if (entry?.private === true) sitePaths.add(path);
       await pause();
     }
-    for await (const list of replacedLists(this.#database, number, secretMark)) addSecrets(list);
+    for await (const list of replacedLists(this.#database, number, privacyMarks)) addSecrets(list);
     const secrets = await unpackLists(this.#database, [...lists.values()]);
     return { owners: secrets.map((files) => ({ settings: { files } })), sitePaths };
   }

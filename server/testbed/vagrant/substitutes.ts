@@ -9,6 +9,8 @@ import { exportedPaths, headAlias, parseNfsSource } from "../../state/model/moun
 import { countNames } from "../../state/model/node-range.ts";
 import { isVirtualModel } from "../lab/described-hardware.ts";
 import { allGroup } from "../../state/model/lineage.ts";
+import { flag, octal } from "../../state/model/settings/field-types.ts";
+import { isPrivateFile } from "../../state/model/settings/secret-kinds.ts";
 
 type Fields = Record<string, unknown>;
 type Note = (path: string, message: string) => void;
@@ -123,11 +125,15 @@ function replaceSecrets(owner: Owner, site: Substitution): void {
       emptyFile(owner, target);
 }
 
-/** An export omits the content of secret files. An entry that only adds to another level's file needs no substitute. */
+/** An export omits the content of private files. An entry that only adds to another level's file needs no substitute. */
 function replaceOmittedContent(owners: readonly Owner[]): void {
   const secrets = new Set(
     owners.flatMap((owner) =>
-      entriesOf(filesOf(owner)).flatMap(([target, { secret }]) => (secret === true ? target : [])),
+      entriesOf(filesOf(owner)).flatMap(([target, { secret, mode }]) =>
+        isPrivateFile(target, { secret: flag.safeParse(secret).data, mode: octal.safeParse(mode).data })
+          ? target
+          : [],
+      ),
     ),
   );
   const groups = new Map(owners.filter(({ kind }) => kind === "groups").map((group) => [group.name, group]));

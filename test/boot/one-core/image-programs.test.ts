@@ -121,7 +121,6 @@ test("a change is refused if a program of the image rejects a file", async (t) =
     await warnings(...file({ content: "ListenAddress n2" })),
     /not checked by sshd, because it needs the network/,
   );
-  assert.match(await warnings(...file({ content: "k" }, "/etc/krb5.keytab")), /holds Kerberos keys/);
 
   assert.match(
     await warnings(...file({ content: "allow n1" }, "/etc/chrony/conf.d/a.conf")),

@@ -143,5 +143,6 @@ export const anySettings: fc.Arbitrary<Settings> = fields({
     parameters: fc.constant(["Weight=10"]),
   }),
   machineKind: fc.constantFrom("big memory", "gpu"),
+  hosts: named(["db", "license.example.org"], fc.constantFrom("192.0.2.50", "2001:db8::5")),
   services: named(["ssh.service", "cron.timer"], fc.constantFrom("on", "off")),
 });

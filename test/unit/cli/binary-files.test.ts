@@ -38,14 +38,14 @@ test("files reach the overlay byte for byte, also after export, apply and rollba
     `files.${path}.content=@${head.write(`sample${index}`, bytes)}`,
   ]);
   await head.run("add-node", "n1", ...flags);
-  const exported = head.write("cluster.yaml", (await head.run("export")).stdout);
+  const exported = head.write("cluster.yaml", (await head.run("export", "--secrets")).stdout);
   assert.match((await head.run("plan", exported, "--json")).stdout, /"nodes": \[]/);
   await other.run("apply", exported);
   assert.deepEqual(await overlayFiles(other, paths), samples);
   await head.run("set-node", "n1", "--unset", "files");
   await head.run("rollback", "1");
   assert.deepEqual(await overlayFiles(head, paths), samples);
-  assert.match((await head.run("show-node", "n1")).stdout, /munge\.key\.content=\(binary, 1024 bytes\)/);
+  assert.match((await head.run("show-node", "n1")).stdout, /latin1\.content=\(binary, 5 bytes\)/);
 });
 
 test("a secret binary file is hidden, survives an export without secrets, and can be replaced", async (t) => {

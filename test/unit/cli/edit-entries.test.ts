@@ -103,7 +103,7 @@ test("a mistake in a name or in a secret's entry changes nothing", async (t) => 
     ["edit-node n1", "s/n1:/n2:/", /cannot add, remove or rename a node/],
     ["edit-node n1", "d", /the file is empty/],
     ["edit-group compute", "/etc.key/d", /would remove secrets/],
-    ["edit-group compute", "s/secret: true//", /would publish secrets/],
+    ["edit-group compute", "s/secret: true//", /is secret now/],
   ] as const) {
     const { status, stderr } = await edit(line, script);
     assert.notEqual(status, 0);

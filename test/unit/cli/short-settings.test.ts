@@ -165,14 +165,17 @@ test("counting a range again does not give a new node the address of another", a
 
 test("content=@FILE keeps a program executable, and widens no mode", async (t) => {
   const head = offlineHead(t);
-  const [script, text] = [head.write("script", "#!/bin/sh\n"), head.write("text", "text\n")];
-  chmodSync(script, 0o755);
+  const text = head.write("text", "text\n");
   await head.run(
     "add-group",
     "g",
     ...flags("files./own={content: a, mode: 0750}", "files./secret={content: a, secret: true}"),
   );
-  const programs = ["/plain", "/own", "/secret", "/given"].map((path) => `files.${path}.content=@${script}`);
+  const programs = ["plain", "own", "secret", "given"].map((name) => {
+    const script = head.write(name, `#!/bin/sh\necho ${name}\n`);
+    chmodSync(script, 0o755);
+    return `files./${name}.content=@${script}`;
+  });
   await head.run(
     "add-node",
     "n1",

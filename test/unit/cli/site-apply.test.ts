@@ -279,7 +279,7 @@ test("secrets are in no plan or history, and a private file stays private", asyn
     "new: {template: key}",
   );
   writeSiteFiles(site, { "cluster.yaml": renamed });
-  assert.match(await refusal("apply", site, "--yes"), /would publish secrets: \/etc\/new/);
+  assert.match(await refusal("apply", site, "--yes"), /has the content of the secret \/etc\/key/);
   writeSiteFiles(site, { "cluster.yaml": renamed.replace("key}", "key, secret: true}") });
   for (const text of ["{{hunter2 a}}", "{{#hunter2}}{{/a}}"]) {
     writeSiteFiles(site, { "templates/key.hbs": text });

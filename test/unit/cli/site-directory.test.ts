@@ -86,7 +86,6 @@ test("a reference that cannot be used is an error with its line and cause", asyn
     "/a: {from: }": /expected the path of a file/,
     "/a: {from: empty}": /has no files/,
     "/a: {from: large}": /exceeds the limit of 1 MiB/,
-    "/a: {from: key}": /holds a private key/,
     "/a: {from: key, content: x}": /cannot be combined with content/,
     [nineTimes]: /\/f8\.from: .* exceeds the limit of 8 MiB/,
   };

@@ -7,18 +7,14 @@ import { readCluster } from "../../../server/state/inventory/file/read-cluster.t
 import { offlineHead } from "../../support/head/offline-head.ts";
 import { writeSiteFiles } from "../../support/inventory/site-checkout.ts";
 import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { provision } from "./in-process.ts";
 
 const password = "Plum-4471";
-const withFiles = (files = "") => `nodes: {n1: {settings: {files: {/etc: {from: etc}, ${files}}}}}`;
+const withFiles = (files = "") =>
+  `nodes: {n1: {macs: ["52:54:00:00:00:01"], settings: {files: {/etc: {from: etc}, ${files}}}}}`;
 
-/** Writes a checkout, and reads it as the client and then the head do. */
-async function read(
-  t: TestContext,
-  cluster: string,
-  files: Record<string, string>,
-  modes = {},
-  umask = 0o022,
-) {
+/** Writes a checkout, and returns its directory. */
+function checkout(t: TestContext, cluster: string, files: Record<string, string>, modes = {}, umask = 0o022) {
   const site = temporaryDirectory(t);
   for (const [name, text] of Object.entries({ ...files, "cluster.yaml": `version: 1\n${cluster}\n` })) {
     mkdirSync(dirname(join(site, name)), { recursive: true });
@@ -27,7 +23,21 @@ async function read(
     chmodSync(dirname(join(site, name)), 0o777 & ~umask);
   }
   for (const [name, mode] of Object.entries<number>(modes)) chmodSync(join(site, name), mode);
-  const { text, file, sources } = await readSite(site);
+  return site;
+}
+
+/** Returns the errors that a head without nodes finds in a checkout. */
+async function check(...site: Parameters<typeof checkout>): Promise<string> {
+  const { stdout } = await provision(["site", "check", checkout(...site), "--json"]);
+  assert.ok(!stdout.includes(password), stdout);
+  return JSON.parse(stdout)
+    .errors.map(({ message }) => message)
+    .join("\n");
+}
+
+/** Reads a checkout as the client and then the head do. */
+async function read(...site: Parameters<typeof checkout>) {
+  const { text, file, sources } = await readSite(checkout(...site));
   const { description, errors: details, warnings } = readCluster(text, file, sources);
   const errors = details.map(({ message }) => message).join("\n");
   assert.ok(!errors.includes(password), errors);
@@ -46,25 +56,16 @@ test("the leftovers of editors and merges are not installed", async (t) => {
   assert.deepEqual(Object.keys(settings.files), ["/etc/a.conf", "/etc/data.bak"]);
 });
 
-test("a copy of a secret or a well-known secret needs an explicit mark", async (t) => {
+test("a copy of a secret needs an explicit mark", async (t) => {
   const marked = "/etc/db.conf: {secret: true}";
+  const copies = ["db.conf.2026", "db copy.conf", "db (2).conf", "old-db.conf"];
   for (const [name, text, message] of [
     ["notes", `${password}\n`, /has the content of the secret \/etc\/db.conf/],
-    ["host.kt", "\u0005\u0002\0\0\0G", /holds Kerberos keys/],
-    ["munge.key", "k", /holds a key of MUNGE/],
-    ["sssd.conf", "[domain/a]\nldap_default_authtok = x", /holds a password/],
+    ...copies.map((copy) => [copy, "old", /may be a copy/]),
   ]) {
     const files = { "etc/db.conf": password, [`etc/${name}`]: text };
-    assert.match((await read(t, withFiles(marked), files)).errors, message);
-    assert.equal((await read(t, withFiles(`${marked}, "/etc/${name}": {secret: false}`), files)).errors, "");
-  }
-  for (const copy of ["db.conf.2026", "db copy.conf", "db (2).conf", "old-db.conf"]) {
-    const { errors, warnings } = await read(t, withFiles(marked), {
-      "etc/db.conf": password,
-      [`etc/${copy}`]: "old",
-    });
-    assert.equal(errors, "");
-    assert.match(String(warnings), /may be a copy/);
+    assert.match(await check(t, withFiles(marked), files), message);
+    assert.equal(await check(t, withFiles(`${marked}, "/etc/${name}": {secret: false}`), files), "");
   }
   const unrelated = {
     "etc/db.conf": password,
@@ -72,41 +73,42 @@ test("a copy of a secret or a well-known secret needs an explicit mark", async (
     "etc/db.crt": "b",
     "etc/mariadb.conf": "c",
   };
-  const { errors, warnings } = await read(t, withFiles(marked), unrelated);
-  assert.deepEqual([errors, warnings], ["", []]);
+  assert.equal(await check(t, withFiles(marked), unrelated), "");
 });
 
-test("a file counts as private only in comparison with the others", async (t) => {
+test("a file is refused only if it is stricter than the cluster file", async (t) => {
   const files = { "etc/a": "a", "etc/b": "b", "etc/own/c": "c" };
-  const warnings = async (modes, umask?) =>
-    (await read(t, withFiles(), files, modes, umask)).warnings.join("\n");
-  for (const umask of [0o002, 0o027, 0o077]) assert.equal(await warnings({}, umask), "");
-  assert.match(await warnings({ "etc/own/c": 0o640 }), /^etc\/own\/c has stricter permissions.*$/);
-  assert.match(await warnings({ "etc/own": 0o700 }), /^etc\/own\/c has stricter permissions.*$/);
-  assert.match(
-    await warnings({ "etc/a": 0o600, "cluster.yaml": 0o600 }),
-    /^etc\/a has stricter permissions.*$/,
-  );
+  const errors = (modes, umask = 0o022, entries = "") => check(t, withFiles(entries), files, modes, umask);
+  for (const umask of [0o002, 0o027, 0o077]) assert.equal(await errors({}, umask), "");
+  for (const modes of [{ "etc/own/c": 0o640 }, { "etc/own/c": 0o700 }, { "etc/own": 0o700 }]) {
+    assert.match(
+      await errors(modes),
+      /^.* etc\/own\/c has stricter permissions.*set secret to true, or to false.*$/,
+    );
+    for (const fields of ["secret: true", "secret: false", "mode: 0644"])
+      assert.equal(await errors(modes, 0o022, `/etc/own/c: {${fields}}`), "");
+  }
+  assert.match(await errors({ "etc/a": 0o600 }, 0o027), /^.* etc\/a has stricter permissions.*$/);
+  assert.equal(await errors({ "etc/a": 0o600, "cluster.yaml": 0o600 }), "");
 });
 
 test("a mode stands in for the mark only if no node gets a public one", async (t) => {
-  const errors = async (mode: string) => {
+  const errors = (mode: string) => {
     const cluster = `groups: {a: {settings: {files: {/etc: {from: etc, mode: "0600"}}}}}
-nodes: {n1: {groups: [a]}, n2: {groups: [a], settings: {files: {/etc/ldap: {mode: "${mode}"}}}}}`;
-    return (await read(t, cluster, { "etc/ldap": `bindpw ${password}` })).errors;
+nodes: {n1: {macs: ["52:54:00:00:00:01"], groups: [a]}, n2: {macs: ["52:54:00:00:00:02"], groups: [a], settings: {files: {/etc/ldap: {mode: "${mode}"}}}}}`;
+    return check(t, cluster, { "etc/ldap": `bindpw ${password}` });
   };
   assert.equal(await errors("0640"), "");
   assert.match(await errors("0644"), /holds a password/);
 });
 
-test("no diff shows a file that may be private", async (t) => {
+test("no diff shows a file with a private mode", async (t) => {
   const { directory, run } = offlineHead(t);
   const site = join(directory, "site");
   const write = (files: string) =>
     writeSiteFiles(site, { "cluster.yaml": `version: 1\ngroups: {compute: {}}\n${withFiles(files)}` });
   writeSiteFiles(site, { "etc/db": `user\n${password}\n` }, 0o600);
   assert.match((await run("plan", write("/etc/db: {secret: false}"))).stdout, /Plum/);
-  assert.doesNotMatch((await run("plan", write(""))).stdout, /Plum/);
   for (const words of [
     ["apply", write('/etc/db: {mode: "0600"}')],
     ["history", "1"],
@@ -118,9 +120,9 @@ test("a mark protects only the nodes that inherit it", async (t) => {
   const cluster = (
     groups: string,
   ) => `groups: {a: {settings: {files: {/etc/db: {secret: true}}}}, b: {settings: {files: {/etc: {from: etc}}}}}
-nodes: {n1: {groups: [a, b]}, n2: {groups: [${groups}]}}`;
-  assert.equal((await read(t, cluster("a, b"), { "etc/db": password }, { "etc/db": 0o600 })).errors, "");
-  assert.match((await read(t, cluster("b"), { "etc/db": password })).errors, /is secret for other nodes/);
+nodes: {n1: {macs: ["52:54:00:00:00:01"], groups: [a, b]}, n2: {macs: ["52:54:00:00:00:02"], groups: [${groups}]}}`;
+  assert.equal(await check(t, cluster("a, b"), { "etc/db": password }, { "etc/db": 0o600 }), "");
+  assert.match(await check(t, cluster("b"), { "etc/db": password }), /has the content of the secret/);
 });
 
 test("a secret does not take over the public mode of its directory", async (t) => {
@@ -204,13 +206,11 @@ test("apply keeps BMC secrets, and refuses to lose or publish another secret", a
   assert.match(await stored(), /Fig-key.*n2.*Pear-1/s);
 
   assert.match(await head.failure("apply", file()), /would remove secrets: \/k/);
+  assert.match(await head.failure("apply", file("/k: {owner: adm}"), "--merge"), /is secret now/);
   assert.match(
-    await head.failure("apply", file("/k: {owner: adm}"), "--merge"),
-    /would publish secrets: \/k/,
+    await head.failure("plan", file(`/moved: {content: ${password}}`)),
+    /has the content of the secret/,
   );
-  const { stdout, stderr } = await head.run("plan", file(`/moved: {content: ${password}}`));
-  assert.match(stderr, /\/moved of n2 would no longer be secret/);
-  assert.ok(!stdout.includes(password), stdout);
   assert.match((await head.run("rollback", "2", "--dry-run")).stderr, /\/k of n/);
   await head.run("set-node", "n2", "--setting", `bmc.password=@${head.write("pw", "Pear-2")}`);
   assert.match((await head.run("rollback", "4", "--dry-run")).stderr, /bmc.password of n2/);
@@ -218,10 +218,7 @@ test("apply keeps BMC secrets, and refuses to lose or publish another secret", a
 
   await head.run("set-node", "n2", "--unset", "bmc.password");
   assert.match(await head.failure("apply", file(), "--yes"), /would remove secrets: \/k/);
-  assert.match(
-    await head.failure("apply", file("/k: {content: new}"), "--yes", "--force"),
-    /would publish secrets: \/k/,
-  );
+  assert.match(await head.failure("apply", file("/k: {content: new}"), "--yes", "--force"), /is secret now/);
   await head.run("apply", file("/k: null"), "--yes");
   assert.doesNotMatch((await stored()) + (await head.run("history", "--json")).stdout, /Pear-|Plum-/);
 

@@ -11,7 +11,7 @@ const text: CommandText = {
   summary: "export the inventory as a cluster file, as CSV or for Ansible",
   description: `Writes all groups and nodes as one YAML file, with consecutive nodes folded into ranges. The same inventory always produces the same text. Use the file with provision plan and provision apply, on this head or another.
 
-By default the content of secret files is omitted, and applying the file leaves that content unchanged. --secrets includes it, along with the machine ID and SSH host key of every node. That is enough to recreate the same nodes on another head.
+By default the content of private files is omitted, and applying the file leaves that content unchanged. --secrets includes it, along with the machine ID and SSH host key of every node. That is enough to recreate the same nodes on another head.
 
 With an empty directory, or a new name that ends in a slash, it writes cluster.yaml and the applied templates, Slurm files and image definitions.
 
@@ -33,7 +33,7 @@ export function addExport(program: Command, context: CliContext): void {
     .addOption(
       new Option("--format <format>", "output format").choices(["yaml", "csv", "ansible"]).default("yaml"),
     )
-    .option("--secrets", "include the content of secret files, machine IDs and SSH host keys");
+    .option("--secrets", "include the content of private files, machine IDs and SSH host keys");
   act<{ secrets?: boolean; format: "yaml" | "csv" | "ansible" }>(
     command,
     text,

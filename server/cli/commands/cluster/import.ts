@@ -147,7 +147,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   const { localFiles, readInputs, subdirectoriesOf } = await import("./import-inputs.ts");
   const { importFiles } = await import("../../../admin/import/import-files.ts");
   const { writeCluster } = await import("../../../state/inventory/file/write-cluster.ts");
-  const { secretPathsOf } = await import("../../../state/model/settings/secret-files.ts");
+  const { privatePathsOf } = await import("../../../state/model/settings/secret-files.ts");
   const sources = await readInputs(files, sheet, encoding);
   const target = output === undefined ? undefined : new ImportOutput(run, output, sources);
   const { withAnswers } = await import("./import-questions.ts");
@@ -184,7 +184,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   // The description has secrets only if the user has asked for them, here or in `export --secrets`.
   const cluster = writeCluster(description, { secrets: true });
   const hasSecrets =
-    secretPathsOf([...description.groups, ...description.nodes]).size > 0 ||
+    privatePathsOf([...description.groups, ...description.nodes]).size > 0 ||
     description.nodes.some(({ sshHostKey }) => sshHostKey !== undefined);
   const isRefused = strict && counts.lost > 0;
   const isWritten = output !== undefined && !isRefused;

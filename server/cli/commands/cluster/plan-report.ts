@@ -9,7 +9,7 @@ import type { Run } from "../../run.ts";
 
 /** Prints a plan with its warnings. */
 export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
-  const values = valueLines(answer, new FileDiffs(answer.privateFiles));
+  const values = valueLines(answer, new FileDiffs());
   printPlanLines(terminal, values);
   terminal.out(values.length === 0 ? "no changes" : countsText(answer));
   for (const line of effectLines(answer)) terminal.out(line);

@@ -4,7 +4,7 @@ import { collect, collectList } from "../../define.ts";
 import { flagNames } from "../../inventory-flags.ts";
 import { usageError } from "../../output/errors.ts";
 import type { SharedOptions } from "../../run.ts";
-import { withFileContents } from "./setting-files.ts";
+import { privateSources, withFileContents } from "./setting-files.ts";
 
 /** A flag with its help text and its parser, which is `collect` or `collectList` for a list. */
 export type FieldFlag = readonly [
@@ -62,9 +62,10 @@ export const bmcMovedFlag = [
 
 /** Returns the options with the content of the files that settings name as `@FILE`. */
 export function withFiles<Options extends Pick<GroupText, "settings">>(options: Options): Options {
-  return options.settings === undefined
-    ? options
-    : { ...options, settings: withFileContents(options.settings) };
+  if (options.settings === undefined) return options;
+  const settings = withFileContents(options.settings);
+  const privateFiles = privateSources(options.settings);
+  return { ...options, settings, ...(privateFiles.length > 0 && { privateFiles }) };
 }
 
 /** @throws AppError("invalid") if no flag sets a field */

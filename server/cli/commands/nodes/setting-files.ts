@@ -4,6 +4,7 @@ import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { maxContentLength } from "../../../state/model/settings/file-content.ts";
 import { bmcSecrets } from "../../../state/model/settings/hidden.ts";
 import { parseSetting } from "../../../state/inventory/request-text.ts";
+import { parsePath } from "../../../state/model/settings/path.ts";
 
 /** Reads a secret of a BMC from its file. Other users of the machine can read a command line, and shells save it. */
 function withBmcSecret(setting: string, field: string): string {
@@ -31,6 +32,23 @@ export function withFileContents(settings: readonly string[]): string[] {
       (other) => other.startsWith(`${entry}.mode=`) || other.startsWith(`${entry}.executable=`),
     );
     return isDecided ? filled : [filled, `${entry}.executable=true`];
+  });
+}
+
+/** Returns the paths on the nodes whose `@FILE` other users cannot read, unless the settings state their mode. */
+export function privateSources(settings: readonly string[]): string[] {
+  return settings.flatMap((setting) => {
+    const { place, value } = contentSetting(setting);
+    if (place === undefined || !/^@./s.test(value)) return [];
+    const entry = place.slice(0, -".content".length);
+    const hasMode = settings.some(
+      (other) =>
+        other.startsWith(`${entry}.mode=`) || (other.startsWith(`${entry}=`) && /\bmode"?:/.test(other)),
+    );
+    const status = statSync(value.slice(1));
+    // A shell can pass a here-document as a removed file with the mode 0600.
+    const isPrivate = status.isFile() && status.nlink > 0 && (status.mode & 0o004) === 0;
+    return isPrivate && !hasMode ? (parsePath(place)?.[1] ?? []) : [];
   });
 }
 

@@ -13,7 +13,7 @@ import { briefNodes } from "../../head-lists.ts";
 
 const text: CommandText = {
   summary: "show the members, parents and settings of a group",
-  description: `Shows a group: its nodes (including those of its child groups), the groups it inherits from, and the values it sets. The content of secret files is hidden.`,
+  description: `Shows a group: its nodes (including those of its child groups), the groups it inherits from, and the values it sets. The content of private files is hidden.`,
   examples: [
     ["provision show-group compute", "show one group"],
     ["provision show-group compute --json", "print the group's values as JSON"],

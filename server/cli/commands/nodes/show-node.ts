@@ -35,7 +35,7 @@ import type { Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
   summary: "show the configuration, state and hardware of nodes",
-  description: `Shows each node in a range in detail: its inventory entry, its boot phase, and the problems, hardware, storage and load that it last reported. The content of secret files is hidden. The JSON output has the same format as that of list-nodes.
+  description: `Shows each node in a range in detail: its inventory entry, its boot phase, and the problems, hardware, storage and load that it last reported. The content of private files is hidden. The JSON output has the same format as that of list-nodes.
 
 The source of an inherited value is a group, or "site" for the head's configuration file.`,
   examples: [

@@ -6,6 +6,7 @@ import { type OverlayFile, symbolicLink } from "./overlay-file.ts";
 import { sharedBytes } from "./shared-bytes.ts";
 import { type SiteView, siteView } from "./site-view.ts";
 import type { NodeView, OverlayInput } from "./view.ts";
+import { isPrivateFile } from "../../../state/model/settings/secret-kinds.ts";
 
 /** Renders the custom files configured for a node. @throws AppError "invalid" with the template's file and line */
 export function ownFiles(
@@ -28,6 +29,7 @@ export function ownFiles(
       mode = defaultMode(secret, executable),
       template,
       content: _content,
+      replacesGenerated: _confirmation,
       ...rest
     } = file;
     const known = template === undefined ? undefined : rendered?.get(template);
@@ -72,9 +74,9 @@ export function ownFileErrors(
 }
 
 function bytesOf(file: NodeFile, view: SiteView, templates: Templates | undefined): Buffer {
-  const { template, secret } = file;
+  const { template } = file;
   if (template === undefined) return sharedBytes(file);
-  if (templates !== undefined) return Buffer.from(renderOwnTemplate(templates, { template, secret }, view));
+  if (templates !== undefined) return Buffer.from(renderOwnTemplate(templates, { ...file, template }, view));
   throw missingTemplate(template);
 }
 
@@ -83,19 +85,19 @@ export const secretTemplateError = "the template has an error; the details are n
 /** Renders a file's template. */
 export function renderOwnTemplate(
   templates: Templates,
-  { template, secret }: { template: string; secret: boolean | undefined },
+  file: NodeFile & { template: string },
   view: SiteView,
 ): string {
   try {
-    return templates.render(template, view);
+    return templates.render(file.template, view);
   } catch (error) {
-    throw fileError(error, secret);
+    throw fileError(error, file);
   }
 }
 
-/** Returns the error of a file's template. For a secret file, it gives only the line, because a name between braces may be part of the secret. */
-export function fileError(error: unknown, secret: boolean | undefined): unknown {
-  if (secret !== true || !(error instanceof AppError) || error.errors.length === 0) return error;
+/** Returns the error of a file's template. For a private file, it gives only the line, because a name between braces may be part of the secret. */
+export function fileError(error: unknown, file: NodeFile = {}): unknown {
+  if (!isPrivateFile("", file) || !(error instanceof AppError) || error.errors.length === 0) return error;
   return new AppError(error.code, error.message, {
     errors: error.errors.map((each) => ({ ...each, message: secretTemplateError })),
   });

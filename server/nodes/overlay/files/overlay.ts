@@ -27,6 +27,7 @@ import { sshdFiles, withSshdReload } from "./sshd.ts";
 import { withImageRanges } from "./subordinate-ids.ts";
 import { type NodeView, nodeView, type OverlayInput } from "./view.ts";
 import { watchdogFiles } from "./watchdog.ts";
+import { withHostNames } from "./host-names.ts";
 
 type Row = {
   path: string;
@@ -160,7 +161,7 @@ export function overlayFiles(
     bootOnly.has(file.path) ? file : { ...file, live: true },
   );
   // Later entries win: custom files override generated ones, and a masked unit overrides both.
-  const all = [...made, ...own, ...unitLinks(services)];
+  const all = [...made, ...own, ...unitLinks(services)].map((file) => withHostNames(file, input.settings));
   const files = [...new Map(all.map((file) => [`${file.place} ${file.path}`, file])).values()];
   checkLinks(input.settings, files);
   return [...files, ...ownersList(files)];

@@ -1,15 +1,15 @@
 import { normalize } from "node:path";
 import { exceedsLimit, limits } from "../../../base/lib/limits.ts";
-import type { Description } from "../../model/description.ts";
+import type { Description, Suspect } from "../../model/description.ts";
 import { bmcSecrets } from "../../model/settings/hidden.ts";
 import { contentOf, type FileContent } from "../../model/settings/file-content.ts";
-import { isPublicMode } from "../../model/settings/secret-files.ts";
-import { isSecretName } from "../../model/settings/secret-kinds.ts";
+import { markedPathsOf } from "../../model/settings/secret-files.ts";
+import { isPrivateFile, isSecretName, secretKindOf } from "../../model/settings/secret-kinds.ts";
 import { octal } from "../../model/settings/field-types.ts";
 import type { SourceFile } from "../../model/source-file.ts";
 import { below, type Report } from "../validate/report.ts";
 import { contentError, contentUnavailable, contentWarning, encryptionOf } from "./source-content.ts";
-import { reportUnmarkedSecrets, type UnmarkedFile } from "./unmarked-secrets.ts";
+import { namesakesAmong } from "./copy-names.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -18,6 +18,9 @@ type FileReference = { path: readonly string[]; from: string; isSecret: boolean 
 
 /** A file of a node or group. `fields` is what the cluster file sets for it, and `source` supplies the content. */
 type Entry = { fields: unknown; source?: SourceFile; hasOwnMode?: boolean };
+
+/** A referenced file whose own entry sets neither `secret` nor `mode`. `name` is its path in the checkout, and `path` that on a node. */
+type UnmarkedFile = { name: string; path: string; content: FileContent; isPrivate: boolean };
 
 const notSent =
   "the file was not sent with the cluster file; only provision plan, apply and lab up read references";
@@ -81,11 +84,21 @@ export class FileReferences {
     return this.#withFiles(this.#withBmcSecrets(settings, report), report);
   }
 
-  /** Reports the resolved files that may be secrets and are not marked, and returns their paths. Call it when the whole cluster file has been read. */
-  checkSecrets(description: Description): string[] {
-    return reportUnmarkedSecrets(this.#unmarked, this.#secretNames, description, (message) =>
-      this.warnings.add(message),
-    );
+  /** Returns the unmarked files whose source may be a secret. Call it when the whole cluster file has been read. */
+  suspects({ groups, nodes }: Description): Suspect[] {
+    const namesake = namesakesAmong([...markedPathsOf([...groups, ...nodes]), ...this.#secretNames]);
+    const reasonOf = ({ name, path, content, isPrivate }: UnmarkedFile): string | undefined => {
+      if (isPrivate) return "has stricter permissions than the cluster file";
+      if (isSecretName(name)) return `holds ${secretKindOf(name, content)}`;
+      const other = namesake(path) ?? namesake(name);
+      return other === undefined ? undefined : `may be a copy of the secret ${other}`;
+    };
+    return this.#unmarked.flatMap((file) => {
+      const reason = reasonOf(file);
+      return reason === undefined
+        ? []
+        : { path: file.path, content: file.content, reason: `${file.name} ${reason}` };
+    });
   }
 
   #withBmcSecrets(settings: unknown, report: Report): unknown {
@@ -164,16 +177,13 @@ export class FileReferences {
     const warning = contentWarning(name, path, content);
     if (warning !== undefined) this.warnings.add(`${name}: ${warning}`);
     if (given["secret"] === true) this.#secretNames.add(normalize(name));
-    if (given["secret"] === undefined)
-      this.#unmarked.push({
-        name: normalize(name),
-        path,
-        content,
-        mode: octal.safeParse(given["mode"]).data,
-        isPrivate: source.private === true,
-        report,
-      });
-    return { ...given, ...(source.executable === true && !hasOwnMode && executableMode(given)), content };
+    if (given["secret"] === undefined && !hasOwnMode)
+      this.#unmarked.push({ name: normalize(name), path, content, isPrivate: source.private === true });
+    if (source.executable !== true || hasOwnMode) return { ...given, content };
+    // A mode would let all users read a program that is secret without a mark in its own entry.
+    const needsDefault =
+      (given["secret"] ?? given["mode"]) === undefined && (isSecret || isPrivateFile(path, { content }));
+    return { ...given, ...(needsDefault ? { executable: true } : executableMode(given)), content };
   }
 
   /** Adds files to the totals. Returns an error for the reference that exceeds a limit first. */
@@ -225,7 +235,7 @@ function usableContent(source: SourceFile, mayBeEncrypted: boolean, report: Repo
 
 /** Adds a file's own fields to those of its directory. A secret does not take over a mode that lets all users read it. */
 function combined(directory: Fields, own: Fields): Fields {
-  const isPublic = isPublicMode(octal.safeParse(directory["mode"]).data ?? "");
+  const isPublic = !isPrivateFile("", { mode: octal.safeParse(directory["mode"]).data });
   return { ...(own["secret"] === true && isPublic ? without(directory, ["mode"]) : directory), ...own };
 }
 

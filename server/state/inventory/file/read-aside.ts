@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from "node:worker_threads";
 import type { ValidationError } from "../../../base/lib/errors.ts";
-import type { Description } from "../../model/description.ts";
+import type { Description, Suspect } from "../../model/description.ts";
 import type { SourceFile } from "../../model/source-file.ts";
 import { workerEntryPoints } from "../../../paths.ts";
 import type { ReadDescription } from "../former.ts";
@@ -21,7 +21,7 @@ export type ReadMessage = Pick<Description, "groups" | "nodes" | "services"> & {
   errors: readonly ValidationError[];
   ownErrors: number;
   warnings: readonly string[];
-  suspects: readonly string[];
+  suspects: readonly Suspect[];
 };
 
 /** Errors beyond these are counted, but not located. */
@@ -46,9 +46,13 @@ export async function readClusterAside(
     suspects,
   } = await readInThread({ text, file, sources, found: [] });
   return {
-    description: { groups, nodes, ...(services.length === 0 ? {} : { services }) },
+    description: {
+      groups,
+      nodes,
+      ...(services.length === 0 ? {} : { services }),
+      ...(suspects.length > 0 && { suspects }),
+    },
     warnings,
-    suspects,
     check: async (found) => {
       const placed =
         found.length === 0

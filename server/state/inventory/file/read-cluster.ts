@@ -41,8 +41,6 @@ export type ReadCluster = {
   errors: readonly ValidationError[];
   /** Messages about text that is valid, but may not mean what its author intended. */
   warnings: readonly string[];
-  /** The paths of the nodes' files that may be secrets without a mark. */
-  suspects: readonly string[];
   /** Adds the position in the text to an error of a node or group. */
   placed: (error: ValidationError) => ValidationError;
 };
@@ -96,9 +94,14 @@ export function readCluster(text: string, file: string, sources: readonly Source
     return placedAt(yaml, file, [...entry, ...path], detail);
   };
   const description = { groups, nodes, ...(services.length === 0 ? {} : { services }) };
-  const suspects = references.checkSecrets(description);
+  const suspects = references.suspects(description);
   const warnings = [...firstErrors(yaml.unclear).map(formatError), ...references.warnings];
-  return { description, errors, warnings: warnings.slice(0, limits.errors), suspects, placed };
+  return {
+    description: { ...description, ...(suspects.length > 0 && { suspects }) },
+    errors,
+    warnings: warnings.slice(0, limits.errors),
+    placed,
+  };
 }
 
 /** Returns the errors that are reported: the first ones in the order of the text. */

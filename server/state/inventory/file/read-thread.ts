@@ -6,7 +6,7 @@ import { firstErrors, readCluster } from "./read-cluster.ts";
 
 /** A thread of its own: reads one cluster file, and ends. */
 function answer({ text, file, sources, found, port }: ReadRequest): void {
-  const { description, errors, warnings, suspects, placed } = readCluster(text, file, sources);
+  const { description, errors, warnings, placed } = readCluster(text, file, sources);
   const message: ReadMessage = {
     groups: description.groups,
     nodes: found.length === 0 ? description.nodes : [],
@@ -14,7 +14,7 @@ function answer({ text, file, sources, found, port }: ReadRequest): void {
     errors: firstErrors([...errors, ...found.map(placed)]),
     ownErrors: errors.length,
     warnings,
-    suspects,
+    suspects: description.suspects ?? [],
   };
   port.postMessage(message, []);
 }

@@ -7,7 +7,7 @@ import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
 import { naturalOrder } from "../../../../common/natural-order.ts";
 import type { DhcpOption, Group } from "../../model/node.ts";
 import { isFixedAddress, mapAddresses } from "../../model/settings/link-addresses.ts";
-import { secretPathsOf, withoutSecrets } from "../../model/settings/secret-files.ts";
+import { privatePathsOf, withoutSecrets } from "../../model/settings/secret-files.ts";
 import type { Settings } from "../../model/settings/settings.ts";
 import { foldNodes, type NodeRun } from "./fold-nodes.ts";
 
@@ -42,7 +42,7 @@ function* piecesOf(
   { groups, nodes, services = [] }: Description,
   { secrets }: { secrets: boolean },
 ): Generator<string> {
-  const hidden = secrets ? new Set<string>() : secretPathsOf([...groups, ...nodes]);
+  const hidden = secrets ? new Set<string>() : privatePathsOf([...groups, ...nodes]);
   const shown = secrets ? nodes : nodes.map((node) => withoutIdentity(node, hidden));
   const sorted = [...groups].sort((one, other) => naturalOrder(one.name, other.name));
   yield formatYaml(new Map([["version", clusterFileVersion]]));

@@ -7,7 +7,7 @@ import { type Lineage, lineagesOf } from "../../model/lineage.ts";
 import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
 import { namesText } from "../../model/names-text.ts";
 import { networkOf, poolOf, subnetsText } from "../../model/network.ts";
-import type { ClusterNode, Group } from "../../model/node.ts";
+import { type ClusterNode, type Group, nameClash } from "../../model/node.ts";
 import { bmcReservation } from "../../model/settings/bmc.ts";
 import { effectiveSettings } from "../../model/settings/effective.ts";
 import type { NewNode } from "../../store/node-store.ts";
@@ -18,6 +18,7 @@ import { below, ErrorList, type Report } from "./report.ts";
 import { checkMachine, checkSettings } from "./settings.ts";
 import { sizeErrors } from "./size.ts";
 import { validateKernelArguments, validateText } from "./text.ts";
+import { checkChangedFiles } from "./changed-files.ts";
 
 /**
  * Validates a change, whether it comes from a request, a cluster file or a rollback: single values, then uniqueness, then effective
@@ -56,6 +57,12 @@ export function validateChange(
     validateChangedValues(before, after, view, own);
   }
   if (!restores) validateText(change, view, proposed.lineage, report);
+  const { updated, savedGroups, added, removedGroups, suspects = [] } = change;
+  const others = [savedGroups, added, removedGroups, change.siteFiles];
+  if (!restores && (updated.some(affectsSettings) || others.some(({ length }) => length > 0))) {
+    const siteFiles = (result ?? view.directory).siteFiles();
+    checkChangedFiles(view.directory, { ...proposed, siteFiles }, suspects, report);
+  }
   if (result === undefined) {
     const moved = change.updated.filter(({ before, after }) => identityKey(before) !== identityKey(after));
     const replaced = new Set(moved.map(({ before }) => before));
@@ -110,7 +117,7 @@ export function validateValues(
   validateKernelArguments(kernelArguments, [], report);
 }
 
-type Values = Pick<Group, "image">;
+type Values = Pick<Group, "image" | "settings">;
 
 function validateChangedValues(
   before: Values | undefined,
@@ -120,6 +127,13 @@ function validateChangedValues(
 ): void {
   const image = after.image === before?.image ? undefined : after.image;
   validateValues({ image }, view, report);
+  for (const [name, address] of Object.entries(after.settings?.hosts ?? {})) {
+    if (address === null || address === before?.settings?.hosts?.[name]) continue;
+    const message = view.directory.byName(name)
+      ? `${name} is the name of a node`
+      : nameClash(name, view.headName);
+    if (message !== undefined) report(["settings", "hosts", name], message);
+  }
 }
 
 function identityKey(node: ClusterNode): string {

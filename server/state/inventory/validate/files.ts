@@ -3,6 +3,7 @@ import { parentsOf } from "../../../../common/parent-paths.ts";
 import { contentUnavailable } from "../file/source-content.ts";
 import { entriesOf, type Report } from "./report.ts";
 import { reservedFile } from "./system-places.ts";
+import { isPrivateFile } from "../../model/settings/secret-kinds.ts";
 
 /** Without it the head would take the node for lost. */
 const agentUnit = "provision-agent.service";
@@ -31,7 +32,7 @@ export function checkFiles(
       report(
         path,
         "needs one of template, content and link",
-        file.secret === true ? contentUnavailable : undefined,
+        isPrivateFile(name, file) ? contentUnavailable : undefined,
       );
     if (second !== undefined) report(path, `sets both ${first} and ${second}; use only one`);
     if (file.link !== undefined && accountFiles.has(name))

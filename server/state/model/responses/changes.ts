@@ -126,9 +126,6 @@ export const planSchema = named("Plan", "The changes that lead to a cluster file
     .describe(
       "The files on the head that stay in use, although the site's differ. Absent if there are none.",
     ),
-  privateFiles: texts
-    .exactOptional()
-    .describe("The nodes' files that may be secrets without a mark, so that no diff should show them."),
   remaining: remainingSteps
     .exactOptional()
     .describe("What remains to do after the change, in order. Absent if nothing does."),

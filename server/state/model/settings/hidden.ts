@@ -1,5 +1,4 @@
 import type { SettingOrigin } from "./effective.ts";
-import type { Lineage } from "../lineage.ts";
 import type { Settings } from "./settings.ts";
 
 /** The placeholder that is displayed instead of a secret. */
@@ -7,16 +6,6 @@ export const hiddenText = "(secret)";
 
 /** The fields of the `bmc` setting that are secrets. */
 export const bmcSecrets = ["password", "kgKey"] as const;
-
-/** Returns the paths of the files that the node or any of its groups marks as secret, no matter which of them sets the content. */
-export function secretFiles(own: Settings | undefined, lineage: Lineage): ReadonlySet<string> {
-  const layers = [own, ...lineage.map(({ group }) => group.settings)];
-  return new Set(
-    layers.flatMap((layer) =>
-      Object.entries(layer?.files ?? {}).flatMap(([path, file]) => (file?.secret === true ? [path] : [])),
-    ),
-  );
-}
 
 /** Returns settings for display, without the content of secret files and the BMC's secrets. */
 export function withoutSecrets(all: Settings, secret: ReadonlySet<string>): Settings {

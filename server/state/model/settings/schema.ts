@@ -89,7 +89,11 @@ export const nodeFile = thing({
   ),
   secret: optional(
     flag,
-    "Hides the content in listings, plans and the history, and omits it from exports unless secrets are requested. See [Security](security.md) for who can still obtain it. Default: `false`.",
+    "Makes the file [private](files.md#private-files): the default of `mode` keeps other users out, no listing, plan or history shows the content, and exports omit it unless secrets are requested. `false` states that the content is no secret. Default: `true` for a well-known secret without a `mode`.",
+  ),
+  replacesGenerated: optional(
+    flag,
+    "Confirms that the file [replaces](files.md#host-names-and-accounts) the generated `/etc/hosts`, `/etc/passwd`, `/etc/group`, `/etc/shadow` or `/etc/gshadow`. Default: `false`.",
   ),
   reload: optional(
     unit,
@@ -194,6 +198,15 @@ const place = read(
   (text) => (text.startsWith("/") ? pathLengthError(text) : lengthError(text, 32)),
 );
 
+const hostName = read(
+  (text) => z.regexes.hostname.test(text) || undefined,
+  "a host name such as license.example.org",
+);
+const hostAddress = read(
+  (text) => z.union([z.ipv4(), z.ipv6()]).safeParse(text).data,
+  "an IPv4 or IPv6 address",
+);
+
 const named = <T>(key: z.ZodType<string, string>, value: z.ZodType<T>, what: string) =>
   z.record(key, value.nullable(), `expected a map of ${what}, keyed by name`);
 
@@ -269,6 +282,10 @@ export const settingsSchema = z.strictObject(
     files: optional(
       named(cleanPath, nodeFile, "files"),
       "Files to install on the node, by absolute path. Each needs one of `template`, `content` and `link`, or in a cluster file [`from`](files.md#keep-files-beside-the-cluster-file).",
+    ),
+    hosts: optional(
+      named(hostName, hostAddress, "addresses"),
+      "[More names](files.md#host-names-and-accounts) for the nodes' `/etc/hosts`, each with its IPv4 or IPv6 address, such as `hosts.license.example.org=192.0.2.50`.",
     ),
     variables: optional(
       named(variableName, variableValue, "variables"),

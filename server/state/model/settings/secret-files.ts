@@ -1,12 +1,13 @@
+import type { Lineage } from "../lineage.ts";
 import type { FileContent } from "./file-content.ts";
 import { bmcSecrets } from "./hidden.ts";
-import { copyKeyOf, secretKindOf } from "./secret-kinds.ts";
+import { copyKeyOf, isPrivateFile } from "./secret-kinds.ts";
 import type { Settings } from "./settings.ts";
 
-type Owner = { settings?: Settings };
+type Owner = { settings?: Settings | undefined };
 
-/** Returns the paths of all secrets in these nodes and groups: files that are marked as secret, and BMC fields such as `bmc.password`. */
-export function secretPathsOf(owners: Iterable<Owner>): ReadonlySet<string> {
+/** Returns the paths of the files that these nodes and groups mark as secret, and of their BMC fields such as `bmc.password`. */
+export function markedPathsOf(owners: Iterable<Owner>): ReadonlySet<string> {
   const paths = new Set<string>();
   for (const { settings } of owners) {
     for (const field of bmcSecrets) if (settings?.bmc?.[field] !== undefined) paths.add(`bmc.${field}`);
@@ -31,39 +32,43 @@ export function secretsOf(
   return secrets;
 }
 
-/** Returns the paths whose content no diff shows: the marked secrets, their copies, and well-known secrets without a mark. */
-export function hiddenPathsOf(owners: readonly Owner[]): ReadonlySet<string> {
-  const marked = secretPathsOf(owners);
-  const all = new Set(owners.map(({ settings }) => settings));
-  const contents = new Set<string | undefined>();
-  for (const settings of all) {
-    for (const content of secretsOf(settings, marked).values()) contents.add(copyKeyOf(content));
-  }
-  contents.delete(undefined);
+/** The private files of one node or group, and the paths of those that could be copies of a secret, by their content. */
+type Summary = { paths: readonly string[]; byContent: ReadonlyMap<string | undefined, readonly string[]> };
+
+const summaries = new WeakMap<object, Summary>();
+
+function summaryOf(files: NonNullable<Settings["files"]>): Summary {
+  return summaries.getOrInsertComputed(files, () => {
+    const paths = Object.keys(files).filter((path) => isPrivateFile(path, files[path] ?? {}));
+    const unmarked = Object.keys(files).filter((path) => files[path]?.secret === undefined);
+    return { paths, byContent: Map.groupBy(unmarked, (path) => copyKeyOf(files[path]?.content ?? "")) };
+  });
+}
+
+/**
+ * Returns the paths whose content is hidden for these nodes and groups: private files, copies of marked secrets, and the BMC's secrets.
+ * A path counts for all of them, because one level can mark a file whose content another sets.
+ */
+export function privatePathsOf(owners: readonly Owner[]): ReadonlySet<string> {
+  const marked = markedPathsOf(owners);
+  const all = [...new Set(owners.map(({ settings }) => settings))];
+  const secrets = new Set(
+    all.flatMap((settings) => [...secretsOf(settings, marked).values()].map(copyKeyOf)),
+  );
+  secrets.delete(undefined);
   const hidden = new Set(marked);
-  for (const settings of all) {
-    for (const [path, file] of Object.entries(settings?.files ?? {})) {
-      if (file?.content === undefined || file.secret === false || hidden.has(path)) continue;
-      if (contents.has(copyKeyOf(file.content)) || secretKindOf(path, file.content) !== undefined)
-        hidden.add(path);
-    }
+  for (const files of new Set(all.map((settings) => settings?.files))) {
+    if (files === undefined) continue;
+    const { paths, byContent } = summaryOf(files);
+    const copies = [...secrets.intersection(byContent)].flatMap((key) => byContent.get(key) ?? []);
+    for (const path of [...paths, ...copies]) hidden.add(path);
   }
   return hidden;
 }
 
-/** Returns true if a mode in octal lets all users read a file. */
-export function isPublicMode(mode: string): boolean {
-  return /[4-7]$/.test(mode);
-}
-
-/** Returns the paths of the files that only their mode protects, because they do not set `secret`. */
-export function privatePathsOf(owners: readonly Owner[]): ReadonlySet<string> {
-  const paths = new Set<string>();
-  for (const files of new Set(owners.map(({ settings }) => settings?.files))) {
-    for (const [path, file] of Object.entries(files ?? {}))
-      if (file?.mode !== undefined && file.secret === undefined && !isPublicMode(file.mode)) paths.add(path);
-  }
-  return paths;
+/** Returns the hidden paths of one node or group, which has its own settings and inherits from `lineage`. */
+export function privatePathsIn(own: Owner, lineage: Lineage): ReadonlySet<string> {
+  return privatePathsOf([own, ...lineage.map(({ group }) => group)]);
 }
 
 /** Returns the settings without the secrets in `secretPaths`. */

@@ -28,6 +28,23 @@ export function secretKindOf(file: string, content: FileContent): string | undef
   )?.kind;
 }
 
+/** The fields of a file that show whether it is private. */
+type Evidence = {
+  secret?: boolean | undefined;
+  mode?: string | undefined;
+  content?: FileContent | undefined;
+};
+
+/**
+ * Returns true if a file is private: it is marked as secret, its stated mode keeps other users out, or it holds a well-known secret.
+ * `secret: false` overrides the other two. No command shows, exports or copies a private file unless secrets are requested.
+ */
+export function isPrivateFile(path: string, { secret, mode, content }: Evidence): boolean {
+  if (secret !== undefined) return secret;
+  if (mode !== undefined && !/[4-7]$/.test(mode)) return true;
+  return content !== undefined && secretKindOf(path, content) !== undefined;
+}
+
 /** Returns true if a file with this name is a well-known secret, whatever its content. */
 export function isSecretName(file: string): boolean {
   return kinds.some(({ path }) => path?.test(file) === true);

@@ -10,7 +10,7 @@ export type Files = NonNullable<Settings["files"]>;
 /** A list of files as it is stored. */
 export type PackedFiles = Record<
   string,
-  { content?: FileContent | { digest: string }; secret?: boolean } | null
+  { content?: FileContent | { digest: string }; secret?: boolean; mode?: string } | null
 >;
 
 /** Settings as they are stored. If `files` is a string, it is the digest of a list. */

@@ -68,11 +68,11 @@ export async function unpackEntries(
   }
 }
 
-/** Yields the lists of files that contain `mark`, and that the changes after `number` have replaced. @throws AppError if any list is damaged */
+/** Yields the lists of files that contain one of `marks`, and that the changes after `number` have replaced. @throws AppError if any list is damaged */
 export async function* replacedLists(
   database: Database,
   number: number,
-  mark: string,
+  marks: readonly string[],
 ): AsyncGenerator<PackedFiles> {
   const { db, health } = database;
   const used = db.selectFrom("history_contents").select("content_id").distinct().where("change", ">", number);
@@ -87,7 +87,8 @@ export async function* replacedLists(
       rows.some((row) => row.list !== null && digestOf(row.list) !== row.digest)
     )
       throw health.damaged("a file in the history is missing or does not match its digest");
-    for (const row of rows) if (row.list?.includes(mark) === true) yield JSON.parse(row.list) as PackedFiles;
+    for (const row of rows)
+      if (marks.some((mark) => row.list?.includes(mark))) yield JSON.parse(row.list ?? "") as PackedFiles;
     await pause();
   }
 }

@@ -25,6 +25,8 @@ import { until } from "../../../support/general/until.ts";
 import { array, problemScene, storageWith } from "./problem-scene.ts";
 import { discoveryComponent } from "../../../../server/nodes/discovery/component.ts";
 import { Switches } from "../../../../server/nodes/discovery/switches.ts";
+import { readableSecretsComponent } from "../../../../server/nodes/overlay/readable-secrets.ts";
+import { storeUnchecked } from "../../../support/inventory/unchecked-files.ts";
 
 // A case starts its problem, and returns a function that ends it.
 
@@ -129,6 +131,10 @@ const cases = {
     t.mock.method(core.bootStore, "agentReleases", async () => releases);
     await core.unsupportedAgents.load();
     return () => core.unsupportedAgents.forget(nodeOf("n1").id);
+  "readable-secret": async ({ core, use, run }) => {
+    await use(readableSecretsComponent(core.directory));
+    await storeUnchecked(core, "all", { "/etc/krb5.keytab": { content: "keys" } });
+    return () => run("set-group", "all", "--setting", "files./etc/krb5.keytab.mode=0644");
   },
   "shared-space": returned("shared", "shared-space"),
   "api-certificate": returned("listener", "api-certificate"),

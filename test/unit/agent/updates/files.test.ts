@@ -70,10 +70,22 @@ test("host names, host keys and the configuration's authorized keys reach a runn
   assert.equal(keys(), "ssh-ed25519 AAAA new\n");
 });
 
+test("the setting hosts adds names to /etc/hosts of a running node, and takes them out again", async (t) => {
+  const { boot, set } = await updateScene(t);
+  const node = await boot();
+  const generated = node.read("/etc/hosts");
+  await set("hosts.license.example.org=192.0.2.50", "hosts.db=2001:db8::5");
+  await node.sync();
+  assert.equal(node.read("/etc/hosts"), `${generated}\n192.0.2.50 license.example.org\n2001:db8::5 db\n`);
+  await set("hosts.license.example.org=null", "hosts.db=null");
+  await node.sync();
+  assert.equal(node.read("/etc/hosts"), generated);
+});
+
 test("a broken template keeps its file, shows in why, and delays no other file", async (t) => {
   const { boot, set, write, run } = await updateScene(t);
   write("hosts.hbs", "I am {{node.name}}");
-  await set("files./etc/hosts.template=hosts");
+  await set("files./etc/hosts={template: hosts, replacesGenerated: true}");
   const node = await boot();
   await set("files./etc/other.content=new");
   write("hosts.hbs", "I am {{node.nmae}}");
@@ -198,6 +210,7 @@ test("accounts are merged at boot, into a replaced /etc/passwd, and into the res
   assert.deepEqual(await node.state(), current);
   await scene.set(
     "files./etc/passwd.content=root:x:0:0::/:/bin/sh",
+    "files./etc/passwd.replacesGenerated=true",
     "files./etc/sysusers.d/a.conf.content=u a -",
   );
   await node.sync();

@@ -1,0 +1,182 @@
+import type { Owner, Suspect } from "../../model/description.ts";
+import type { Directory } from "../../model/directory.ts";
+import type { Group } from "../../model/node.ts";
+import { markedPathsOf, secretsOf } from "../../model/settings/secret-files.ts";
+import { copyKeyOf, isPrivateFile } from "../../model/settings/secret-kinds.ts";
+import type { NodeFile } from "../../model/settings/settings.ts";
+import { templatePath } from "../../model/site-files.ts";
+import {
+  type FileInventory,
+  fileInventoryOf,
+  type Files,
+  filesOf,
+  heldSecret,
+  type Holder,
+  holdersOf,
+  isOpen,
+  memberOf,
+  sourceKeyOf,
+  storedFiles,
+} from "../file-access.ts";
+import type { Report } from "./report.ts";
+
+// These checks compare the files that nodes would get with those that they get now. What is stored stays valid, wherever it moves.
+
+/** An entry that a change adds or alters. `old` is what the same node or group has at this path now. */
+type ChangedFile = {
+  holders: Holder[];
+  path: string;
+  file: NodeFile;
+  key: string;
+  old: NodeFile | undefined;
+};
+
+type Finding = ChangedFile & { message: string };
+
+const accountsWay = "add users on the head, and system accounts in the image";
+
+/** The nodes need the content that the head or the image gives these files. Each has the right way to add to it. */
+const generatedFiles: ReadonlyMap<string, string> = new Map([
+  ["/etc/hosts", "add a name with the setting hosts.NAME=ADDRESS"],
+  ...["passwd", "group", "shadow", "gshadow"].map((name) => [`/etc/${name}`, accountsWay] as const),
+]);
+
+/** Reports the files that a change would open to all users of a node, and those that would replace a generated file by mistake. */
+export function checkChangedFiles(
+  stored: Directory,
+  proposed: FileInventory,
+  suspects: readonly Suspect[],
+  report: Report,
+): void {
+  const changed = changedFiles(stored, proposed);
+  const findings = [...widened(changed, stored, proposed, suspects), ...replaced(changed, stored)];
+  const reported = new Set<string>();
+  for (const { holders, path, message } of findings) {
+    const key = `${path}\0${message}`;
+    const [holder] = holders;
+    if (holder === undefined || reported.has(key)) continue;
+    reported.add(key);
+    const { kind, name } = sourceOwner(holder, path, proposed);
+    report([kind, name, "settings", "files", path], message);
+  }
+}
+
+/** An error belongs to the level that supplies the content, and not to each node that inherits it. */
+function sourceOwner(holder: Holder, path: string, { lineage }: FileInventory): Owner {
+  const hasSource = ({ settings }: Pick<Group, "settings">): boolean => {
+    const { content, template, link } = settings?.files?.[path] ?? {};
+    return (content ?? template ?? link) !== undefined;
+  };
+  const level = hasSource(holder.node)
+    ? undefined
+    : lineage(holder.node.groups).find(({ group }) => hasSource(group));
+  return level === undefined ? holder : { kind: "group", name: level.group.name };
+}
+
+/** Returns the files that a rollback would open to all users of a node. */
+export function publishedFiles(
+  stored: Directory,
+  proposed: FileInventory,
+): Pick<Finding, "path" | "holders">[] {
+  return widened(changedFiles(stored, proposed), stored, proposed, []);
+}
+
+function changedFiles(stored: Directory, proposed: FileInventory): ChangedFile[] {
+  const formerFiles = ({ kind, name, id }: Holder): Files =>
+    filesOf(kind === "group" ? stored.group(name) && memberOf(name) : stored.byId(id ?? -1), stored);
+  const changed: ChangedFile[] = [];
+  const hasSameTemplates = stored.siteFiles() === proposed.siteFiles;
+  for (const [after, all] of Map.groupBy(holdersOf(proposed), ({ files }) => files))
+    for (const [before, holders] of Map.groupBy(all, formerFiles)) {
+      if (before === after && hasSameTemplates) continue;
+      for (const [path, file] of Object.entries(after)) {
+        const [old, key] = [before[path], sourceKeyOf(file, proposed.siteFiles)];
+        const isSame =
+          old !== undefined &&
+          key === sourceKeyOf(old, stored.siteFiles()) &&
+          (["secret", "mode", "replacesGenerated"] as const).every((field) => old[field] === file[field]);
+        if (!isSame) changed.push({ holders, path, file, key, old });
+      }
+    }
+  return changed;
+}
+
+function widened(
+  changed: readonly ChangedFile[],
+  stored: Directory,
+  proposed: FileInventory,
+  suspects: readonly Suspect[],
+): Finding[] {
+  const open = changed.filter(({ path, file, key }) => isOpen(path, file) && key !== "");
+  if (open.length === 0) return [];
+  const { siteFiles } = proposed;
+  const wasOpen = storedFiles(stored, isOpen);
+  const originalOf = secretOriginals(stored, proposed);
+  const suspectsAt = Map.groupBy(suspects, ({ path }) => path);
+  const reasonOf = ({ path, file, key, old }: ChangedFile): string | undefined => {
+    const kind = heldSecret(path, file, siteFiles);
+    const replacesReadable =
+      old && isOpen(path, old) && heldSecret(path, old, stored.siteFiles()) !== undefined;
+    if (replacesReadable && file.mode !== undefined) return undefined;
+    if (kind !== undefined) return `holds ${kind}`;
+    const suspect = suspectsAt
+      .get(path)
+      ?.find(({ content }) => content === undefined || sourceKeyOf({ content }, siteFiles) === key);
+    if (suspect !== undefined) return suspect.reason;
+    if (old?.secret === true) return "is secret now";
+    const original = originalOf(file);
+    if (original !== undefined) return `has the content of the secret ${original}`;
+    if (file.mode !== undefined) return undefined;
+    if (old !== undefined && isPrivateFile(path, { secret: old.secret, mode: old.mode }))
+      return "is private now";
+    const template = file.template === undefined ? undefined : siteFiles.get(templatePath(file.template));
+    return template?.private === true
+      ? `${template.path} has stricter permissions than the cluster file`
+      : undefined;
+  };
+  return open.flatMap((each) => {
+    const reason = reasonOf(each);
+    if (reason === undefined || wasOpen(each.path, each.key)) return [];
+    return {
+      ...each,
+      message: `${reason}; set secret to true, or to false if all users of a node may read it`,
+    };
+  });
+}
+
+/** Returns a function that gives the path of the marked secret whose content or template an entry repeats. */
+function secretOriginals(stored: Directory, proposed: FileInventory): (file: NodeFile) => string | undefined {
+  const storedOwners = [...stored.groups(), ...stored.nodes()];
+  const owners = [...storedOwners, ...proposed.groups, ...proposed.nodes];
+  const marked = markedPathsOf(owners);
+  const contents = new Map<string | undefined, string>();
+  const templates = new Map<string | undefined, string>();
+  if (marked.size === 0) return () => undefined;
+  for (const files of new Set(
+    [proposed, fileInventoryOf(stored)].flatMap(holdersOf).map((each) => each.files),
+  ))
+    for (const path of marked) {
+      const { secret, content } = files[path] ?? {};
+      if (secret === true && content !== undefined) contents.set(copyKeyOf(content), path);
+    }
+  for (const { settings } of owners)
+    for (const [field, value] of secretsOf(settings, new Set())) contents.set(copyKeyOf(value), field);
+  for (const { settings } of storedOwners)
+    for (const path of marked) templates.set(settings?.files?.[path]?.template, path);
+  contents.delete(undefined);
+  templates.delete(undefined);
+  return ({ content = "", template }) => templates.get(template) ?? contents.get(copyKeyOf(content));
+}
+
+function replaced(changed: readonly ChangedFile[], stored: Directory): Finding[] {
+  const isUnconfirmed = (_path: string, file: NodeFile): boolean => file.replacesGenerated !== true;
+  const isStored = storedFiles(stored, isUnconfirmed);
+  return changed.flatMap((each) => {
+    const { path, file, key, old } = each;
+    const way = generatedFiles.get(path);
+    if (way === undefined || !isUnconfirmed(path, file)) return [];
+    if ((old !== undefined && isUnconfirmed(path, old)) || isStored(path, key)) return [];
+    const message = `would replace the generated file, which the nodes need; ${way}, or set replacesGenerated to true if this file is complete`;
+    return { ...each, message };
+  });
+}
