@@ -4,6 +4,7 @@ import { type Membership, ownEntry, readMembership } from "../standby/membership
 import { removedError, requireMembership } from "../standby/witness.ts";
 import type { Lifecycle } from "../state/host/components.ts";
 import type { MemberDeps } from "./member.ts";
+import { closeStoredArchives } from "../nodes/image/archive-modes.ts";
 
 type Deps = Omit<MemberDeps, "config" | "membership"> & { configFile: string };
 
@@ -25,6 +26,7 @@ export async function createRole(deps: Deps, signal: AbortSignal): Promise<Lifec
     });
   }
   const config = deps.readConfig();
+  closeStoredArchives(config.imageStore, log);
   const membership = readMembership(config.stateDirectory);
   if (membership === undefined) return deps.createHead(config, { signal });
   if (ownEntry(membership) === undefined) return leave(membership, config.stateDirectory, config);

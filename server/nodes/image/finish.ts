@@ -35,6 +35,7 @@ import { createRootFile, linkRootFile } from "./root-file.ts";
 import { shareFiles } from "./share-files.ts";
 import { sealTree } from "./tree.ts";
 import { createImageCatalog, storedVersion } from "./versions.ts";
+import { closeArchives } from "./archive-modes.ts";
 
 /** What is known of a version before its tree is looked at. */
 export type VersionFacts = Pick<
@@ -147,6 +148,8 @@ async function completeTree(
 async function storeTree(tree: Tree, kernel: Kernel, facts: VersionFacts, finishing: Finishing) {
   const { store, parent, epochSeconds, onProgress, signal } = finishing;
   const workspace = path.dirname(tree.root);
+  // The seal records the mode of the initrd, which has a second name beside the tree.
+  chmodSync(path.join(tree.root, "boot", versionFiles.initrd), 0o600);
   const phase = "normalizing timestamps and computing checksums";
   const { digest, contentDigest, bytes } = await sealTree(
     tree.root,
@@ -171,6 +174,7 @@ async function storeTree(tree: Tree, kernel: Kernel, facts: VersionFacts, finish
   const roots = new Set(others.map(({ root }) => root));
   await shareFiles(tree.root, [...roots], { isSame: same !== undefined, signal });
   for (const name of bootFileNames) linkSync(path.join(tree.root, "boot", name), path.join(workspace, name));
+  closeArchives(workspace);
   await flushTree(workspace);
   signal.throwIfAborted();
   return { contentDigest, bytes, ...rootFile };

@@ -35,12 +35,12 @@ export function commonFilesDigest(): string {
   return createHash("sha256").update(describeFiles(commonImageFiles)).digest("hex");
 }
 
-/** Returns one line with the kind, checksum and name of each file below a directory. */
-export function describeFiles(root: string): string {
-  return entriesBelow(root)
+/** Returns one line with the kind, checksum and name of each file below a directory. Each of `privateFiles` gets a second one. */
+export function describeFiles(root: string, privateFiles: readonly string[] = []): string {
+  const lines = entriesBelow(root)
     .filter(({ directory }) => !directory)
-    .map(({ name }) => `${describe(path.join(root, name))} ${JSON.stringify(name)}\n`)
-    .join("");
+    .map(({ name }) => `${describe(path.join(root, name))} ${JSON.stringify(name)}\n`);
+  return [...lines, ...privateFiles.map((name) => `private ${JSON.stringify(name)}\n`)].join("");
 }
 
 export async function fileDigest(file: string): Promise<string> {

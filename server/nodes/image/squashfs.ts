@@ -41,6 +41,8 @@ export async function packSquashfs(job: SquashfsJob): Promise<void> {
     .slice(0, highestPriority)
     .map((name, index) => `${name} ${highestPriority - index}\n`);
   writeFileSync(sortFile, order.join(""));
+  // The file is private from its first byte, because mksquashfs keeps the mode of an existing one.
+  writeFileSync(job.file, "", { mode: 0o600 });
   const options = [
     "-sort",
     sortFile,

@@ -1,7 +1,7 @@
 import { pathsText, type Tree } from "../foreign-tree.ts";
 
 /**
- * Removes the caches, logs, temporary files and root password of a new root file system, and returns a sentence for a password.
+ * Removes the caches, logs, temporary files and passwords of a new root file system, and returns a sentence for the passwords.
  * machine-files.ts has the keys and identities.
  */
 export function cleanTree(tree: Tree): string[] {
@@ -18,11 +18,30 @@ export function cleanTree(tree: Tree): string[] {
   // Without this file, systemd would treat each boot as the first, and enable every service by its preset.
   tree.write("/etc/machine-id", "", 0o444);
   for (const file of logsOf(tree)) tree.remove(file);
-  const hasPassword = /^root:[^!*:]/m.test(tree.text("/etc/shadow"));
-  tree.edit("/etc/shadow", (text) => text.replace(/^root:[^:]*:/m, "root:*:"));
-  return hasPassword
-    ? ["root's password is locked, because every machine on the node network can read an image"]
-    : [];
+  const locked = lockPasswords(tree);
+  const reason = "because every machine on the node network can read an image";
+  if (locked.length === 0) return [];
+  return locked.join() === "root"
+    ? [`root's password is locked, ${reason}`]
+    : [`the passwords of ${pathsText(locked)} are locked, ${reason}`];
+}
+
+/** Replaces the password of each user and group, and returns the names of those that had one. */
+function lockPasswords(tree: Tree): string[] {
+  const names = new Set<string>();
+  for (const file of ["shadow", "gshadow", "passwd", "group"])
+    tree.edit(`/etc/${file}`, (text) =>
+      text.replaceAll(/^([^:\n+-][^:\n]*):([^:\n]*):/gm, (entry, name: string, password: string) => {
+        const hasHash = !/^[!*]*(?:x|[A-Z]+[!*])?$/.test(password);
+        if (hasHash) names.add(name);
+        // Without PAM, sshd refuses even the keys of an account whose password starts with "!". That must not lock root out.
+        if (file === "shadow" && name === "root") return "root:*:";
+        // An empty password of a user lets anyone log in.
+        const isOpen = password === "" && (file === "shadow" || file === "passwd");
+        return hasHash || isOpen ? `${name}:${password.startsWith("!") ? "!" : ""}*:` : entry;
+      }),
+    );
+  return [...names];
 }
 
 /** The directories are left out, because many services fail to start without theirs. */

@@ -17,6 +17,7 @@ import { packageFileFormat } from "./package-names.ts";
 import type { PackageManager } from "../packages.ts";
 import { aptRepositoryFiles, dnfRepositoryFiles } from "./repository-files.ts";
 import { entriesBelow } from "../walk.ts";
+import { privateFilesOf } from "./private-files.ts";
 
 /** Location of the definition's directory inside the sandbox. */
 export const sharedDefinition = `${sharedPlace}/definition`;
@@ -77,6 +78,10 @@ export function writeDeriveInputs(
     }
   }
   normalizeModes(shared);
+  for (const name of directory === undefined ? [] : privateFilesOf(directory)) {
+    const place = path.join(shared, "definition", name);
+    chmodSync(place, lstatSync(place).mode & 0o700);
+  }
 }
 
 /** Returns the path of an entry relative to the definition's directory, without symbolic links. */

@@ -20,6 +20,7 @@ import { isOldNode } from "../node-binary.ts";
 import { previousVersion } from "../recipe.ts";
 import { createImageCatalog, manifestOf } from "../versions.ts";
 import { copyRoot } from "../workspace.ts";
+import { privateFilesOf } from "./private-files.ts";
 
 /** An image version to build on top of `base`. */
 export type Derivation = {
@@ -142,7 +143,7 @@ export function derivationDigest({ base, definition, additions }: Derivation): s
   const { directory, addedFiles: _paths, ...fields } = definition;
   return createHash("sha256")
     .update(JSON.stringify([builderVersion, referenceOf(base), base.builtAtMs, fields, additions]))
-    .update(directory === undefined ? "" : describeFiles(directory))
+    .update(directory === undefined ? "" : describeFiles(directory, privateFilesOf(directory)))
     .digest("hex");
 }
 

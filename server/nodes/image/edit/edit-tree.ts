@@ -9,7 +9,7 @@ import { sharedDefinition, writeDeriveInputs } from "./derive-inputs.ts";
 import type { DerivedDefinition } from "./derived-definition.ts";
 import { dkmsFailure, removeDkmsLogs } from "./dkms-failure.ts";
 import { derivedFailureHint, lastWords } from "../failure.ts";
-import { Tree } from "../foreign-tree.ts";
+import { pathsText, Tree } from "../foreign-tree.ts";
 import { kernelsOf } from "../initrd/kernel.ts";
 import { proxyVariables, runInside, sharedPlace } from "../inside.ts";
 import { versionFiles } from "../manifest.ts";
@@ -17,6 +17,7 @@ import { mirrorFailure } from "../mirrors/mirror-failure.ts";
 import { shareMirrors, withoutPasswords } from "../mirrors/mirror-files.ts";
 import { packageManagerOf } from "../packages.ts";
 import { createEditProgressReader } from "../progress.ts";
+import { privateFilesOf } from "./private-files.ts";
 
 /** One run of images/edit.sh, which describes the modes. */
 export type Edit = {
@@ -36,13 +37,20 @@ const rememberedLines = 200;
 export async function editTree(
   workspace: string,
   { mode, name, definition, baseName, upgrades = false }: Edit,
-  options: Pick<BuildOptions, "store" | "environment" | "signal" | "onProgress" | "log" | "mirrors">,
+  options: Pick<
+    BuildOptions,
+    "store" | "environment" | "signal" | "onProgress" | "log" | "mirrors" | "onNote"
+  >,
 ): Promise<void> {
   const { store, environment, signal, onProgress, log } = options;
   const root = path.join(workspace, versionFiles.root);
   const shared = path.join(workspace, ".shared");
   const addedFiles = await keepAddedFiles(path.join(store, name), definition.addedFiles);
   writeDeriveInputs(shared, name, { ...definition, addedFiles }, packageManagerOf(root));
+  const kept =
+    mode === "install" || definition.directory === undefined ? [] : privateFilesOf(definition.directory);
+  if (kept.length > 0)
+    options.onNote?.(`only root can read these private files of the definition: ${pathsText(kept)}`);
   if (upgrades) writeFileSync(path.join(shared, "upgrade"), "");
   const mirrors = shareMirrors(root, shared, options.mirrors);
   const logDirectory = path.join(store, name);

@@ -23,6 +23,7 @@ import { inspectNodeBinary } from "../node-binary.ts";
 import { packageDatabaseTime, packageManagerOf } from "../packages.ts";
 import { type BuildProgress, sealingFrom } from "../progress.ts";
 import { unpack } from "../unpack.ts";
+import { privateFilesOf } from "./private-files.ts";
 
 /** An image version to build from a container image. */
 export type ContainerBuild = {
@@ -132,6 +133,6 @@ export async function containerBuildDigest(
         additions,
       ]),
     )
-    .update(directory === undefined ? "" : describeFiles(directory))
+    .update(directory === undefined ? "" : describeFiles(directory, privateFilesOf(directory)))
     .digest("hex");
 }

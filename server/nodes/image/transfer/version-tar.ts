@@ -5,6 +5,7 @@ import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { execa } from "../../../base/os/execa.ts";
 import { type Manifest, versionFiles } from "../manifest.ts";
+import { closeArchives } from "../archive-modes.ts";
 
 /** SELinux labels belong to the policy of one head, so they are not copied. */
 const tar = [
@@ -82,4 +83,5 @@ export async function unpackVersion(
   if (complaint !== undefined) throw new Error(complaint);
   if (error !== undefined || failed)
     throw new Error(`the transfer was interrupted: ${error?.message ?? "the archive is incomplete"}`);
+  closeArchives(directory);
 }

@@ -43,6 +43,7 @@ test("the same tree gives the same root file and root hash", async (t) => {
   assert.deepEqual(second.verity, first.verity);
   assert.ok(readFileSync(first.file).equals(readFileSync(second.file)));
   assert.equal(first.squashfsBytes, statSync(first.file).size);
+  assert.equal(statSync(first.file).mode & 0o777, 0o600);
 });
 
 test("an image whose kernel or initrd cannot use dm-verity gets no hash tree, and a warning names the reason", async (t) => {

@@ -92,9 +92,25 @@ test("logs, the machine ID and the marks of a container are removed", (t) => {
     [],
   );
   assert.ok(tree.has("/var/log/munge") && tree.has("/srv/data"));
+  assert.deepEqual([tree.text("/etc/machine-id"), tree.text("/etc/shadow")], ["", "root:*:1::\nada:*:1::\n"]);
+});
+
+test("an import locks every password, and leaves accounts without one as they are", (t) => {
+  const tree = emptyTree(t);
+  tree.write(
+    "/etc/shadow",
+    "root:!:1\nada:$y$hers:1\nold:!$6$his:1\ndes:abJnggxhB/yWI:1\nopen::1\nbin:*:1\nrpc:!!:1\n",
+  );
+  tree.write("/etc/passwd", "root:x:0:0\nplain:$1$salt$hash:5:5\n+::::::\n");
+  tree.write("/etc/gshadow", "staff:$6$group::ada\nusers:::\n");
+  assert.match(cleanTree(tree).join(), /^the passwords of ada, old, des.* are locked/);
   assert.deepEqual(
-    [tree.text("/etc/machine-id"), tree.text("/etc/shadow")],
-    ["", "root:*:1::\nada:$6$hers:1::\n"],
+    ["shadow", "passwd", "gshadow"].map((name) => tree.text(`/etc/${name}`)),
+    [
+      "root:*:1\nada:*:1\nold:!*:1\ndes:*:1\nopen:*:1\nbin:*:1\nrpc:!!:1\n",
+      "root:x:0:0\nplain:*:5:5\n+::::::\n",
+      "staff:*::ada\nusers:::\n",
+    ],
   );
 });
 

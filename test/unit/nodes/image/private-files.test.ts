@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { chmodSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { silentLog } from "../../../../server/base/lib/log.ts";
+import { closeStoredArchives } from "../../../../server/nodes/image/archive-modes.ts";
+import { writeDeriveInputs } from "../../../../server/nodes/image/edit/derive-inputs.ts";
+import { noChanges } from "../../../../server/nodes/image/edit/derived-definition.ts";
+import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { writeImageVersions } from "../../../support/images/image-versions.ts";
+import { writeSiteFiles } from "../../../support/inventory/site-checkout.ts";
+
+const modeOf = (...parts: string[]) => statSync(join(...parts)).mode & 0o777;
+
+test("a definition's private files stay private, but a strict umask hides nothing", (t) => {
+  const modesInBuild = (ordinary: number) => {
+    const directory = temporaryDirectory(t);
+    const files = {
+      "rootfs/motd": "a",
+      "rootfs/ldap.conf": "bindpw a",
+      "rootfs/license": "b",
+      "rootfs/tool": "c",
+    };
+    writeSiteFiles(directory, { "image.yaml": "from: base", ...files }, ordinary);
+    chmodSync(join(directory, "rootfs/license"), 0o600);
+    chmodSync(join(directory, "rootfs/tool"), 0o700);
+    const shared = join(temporaryDirectory(t), "shared");
+    writeDeriveInputs(shared, "work", { ...noChanges, from: "base", directory, files: "rootfs" }, "apt");
+    return Object.keys(files).map((name) => modeOf(shared, "definition", name));
+  };
+  assert.deepEqual(modesInBuild(0o644), [0o644, 0o600, 0o600, 0o700]);
+  assert.deepEqual(modesInBuild(0o600), [0o644, 0o600, 0o644, 0o755]);
+});
+
+test("the archives of stored versions are closed, and what lists an image stays readable", (t) => {
+  const store = temporaryDirectory(t);
+  writeImageVersions(store, ["20260101-aaaaaaaa"]);
+  const version = join(store, "debian-13/20260101-aaaaaaaa");
+  writeFileSync(join(version, "rootfs.squashfs"), "x");
+  const names = ["rootfs.squashfs", "initrd.img", "manifest.json"];
+  for (const name of names) chmodSync(join(version, name), 0o644);
+  closeStoredArchives(store, silentLog);
+  assert.deepEqual(
+    names.map((name) => modeOf(version, name)),
+    [0o600, 0o600, 0o644],
+  );
+});
