@@ -131,6 +131,7 @@ const cases = {
     t.mock.method(core.bootStore, "agentReleases", async () => releases);
     await core.unsupportedAgents.load();
     return () => core.unsupportedAgents.forget(nodeOf("n1").id);
+  },
   "readable-secret": async ({ core, use, run }) => {
     await use(readableSecretsComponent(core.directory));
     await storeUnchecked(core, "all", { "/etc/krb5.keytab": { content: "keys" } });
