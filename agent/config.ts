@@ -8,14 +8,14 @@ export function loadConfig(file: string): AgentConfig {
   return parseConfig(readFileSync(file, "utf8"), file);
 }
 
-/** Returns a function that reads the certificate with which the node verifies the head, or undefined if the node does not use TLS. */
-export function authorityOf({ tls }: AgentConfig, configFile: string): (() => string) | undefined {
-  return tls === true ? () => readFileSync(join(dirname(configFile), authorityFileName), "utf8") : undefined;
+/** Returns a function that reads the certificate with which the node verifies the head. */
+export function authorityOf(configFile: string): () => string {
+  return () => readFileSync(join(dirname(configFile), authorityFileName), "utf8");
 }
 
 export function parseConfig(text: string, file: string): AgentConfig {
   const value = parseObject(text, file);
-  const { url, node, token, ports, tls } = value;
+  const { url, node, token, ports } = value;
   const errors = [
     isHttpUrl(url) ? [] : ["url: expected http://HOST:PORT/PATH"],
     isText(node) ? [] : ["node: missing"],
@@ -23,7 +23,6 @@ export function parseConfig(text: string, file: string): AgentConfig {
     ports === undefined || (Array.isArray(ports) && ports.every(isText))
       ? []
       : ["ports: expected a list of interface names"],
-    tls === undefined || typeof tls === "boolean" ? [] : ["tls: expected true or false"],
   ].flat();
   if (errors.length > 0) throw new Error(`${file}: ${errors.join("; ")}`);
   return {
@@ -31,7 +30,6 @@ export function parseConfig(text: string, file: string): AgentConfig {
     node,
     token,
     ...(ports === undefined ? {} : { ports }),
-    ...(tls === true && { tls }),
   } as AgentConfig;
 }
 

@@ -125,7 +125,7 @@ async function startWatchdog(): Promise<void> {
 
 /** Creates the agent's parts, each after those that it uses. */
 function createAgent(config: AgentConfig, confinement: Confinement, signal: AbortSignal): Agent {
-  const head = connectHead(config.url, authorityOf(config, configFile));
+  const head = connectHead(config.url, authorityOf(configFile));
   const incidents = createIncidentQueue(head);
   const members = new Members();
   const joining = createJoining(head, members);
@@ -210,7 +210,7 @@ function handleResponse(agent: Agent, secret: string, response: HeadResponse): v
   // A live update is downloaded with the member's certificate, so the node joins first.
   void joining
     .reported(secret, response.members, response.membersDelta)
-    .then(() => updater.announced(secret, response.updates));
+    .then(() => updater.announced(response.updates));
   void rebootOrder.received(response.reboot);
   void incidents.send(secret);
 }
@@ -219,7 +219,7 @@ function handleResponse(agent: Agent, secret: string, response: HeadResponse): v
 function handleWait({ joining, updater, rebootOrder }: Agent, secret: string, response: HeadResponse): void {
   const { updates } = response;
   if (updates !== undefined && updates !== updater.report()?.version)
-    void joining.getCertificate(secret).then(() => updater.announced(secret, updates));
+    void joining.getCertificate(secret).then(() => updater.announced(updates));
   void rebootOrder.received(response.reboot);
 }
 
@@ -297,7 +297,7 @@ function createRebootOrder(
   cluster: Cluster,
 ): RebootOrder {
   const credential = (): string => openCredential(credentialFile, config.token).secret;
-  const kexec = machineKexec(nativeProgram, isMachineStopping, downloadsSendCredential(config));
+  const kexec = machineKexec(nativeProgram, isMachineStopping);
   return new RebootOrder({
     members,
     jobs: cluster.jobs,
@@ -309,7 +309,6 @@ function createRebootOrder(
 function createUpdater(config: AgentConfig, members: Members): Updater {
   return new Updater({
     url: config.url,
-    sendsCredential: downloadsSendCredential(config),
     root,
     initrdProblems: join(stateDirectory, "problems/initrd"),
     identity: () => members.own,
@@ -341,11 +340,6 @@ function createTaskRunner(head: HeadClient, confinement: Confinement): TaskRunne
     run: (task) => confinement.unconfined(() => runTaskProgram([process.argv[0] ?? "", taskProgram], task)),
     say,
   });
-}
-
-/** A download starts without encryption, so a node that otherwise uses TLS must not send its credential with it. */
-function downloadsSendCredential(config: AgentConfig): boolean {
-  return config.tls !== true;
 }
 
 /** Returns true if the machine is shutting down, and false if only the agent is being stopped. */

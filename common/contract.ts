@@ -2,10 +2,10 @@
  * The HTTP protocol between a node and the head.
  *
  * Every request of a node goes below `PROVISION_URL` (`http://HEAD:PORT/node/ID`, whatever the node is called by then) and carries
- * `Authorization: Bearer SECRET`. Requests use TLS (head-tls.ts), unless the node has booted an image version whose initrd lacks it.
+ * `Authorization: Bearer SECRET`. Requests use TLS (head-tls.ts). A boot ID is public, so a request for secrets needs a source port below 1024.
  *
  *     POST /phase        boot token or credential   PhaseReport          204; the initrd sends its public boot ID instead
- *     POST /overlay      boot ID, only over TLS     OverlayRequest       200: the private part of the overlay; 503: repeat it
+ *     POST /overlay      boot ID                    OverlayRequest       200: the private part of the overlay; 503: repeat it
  *     POST /credential   boot token                 CredentialRequest    204; 403 when the token is spent
  *     POST /report       credential                 NodeReport           204; 403 when the credential is not this boot's
  *     POST /wipe         boot token, spent or not   WipeRequest          204: spent, wipe now; 403: never
@@ -250,8 +250,6 @@ export type AgentConfig = {
   token: string;
   /** What the ports are called that are described for this node. Absent: none are. */
   ports?: readonly string[];
-  /** If true, all requests use TLS. */
-  tls?: boolean;
 };
 
 /** /etc/provision/storage.json on a node; the overlay brings it, where disks are described or are to be wiped. */

@@ -18,7 +18,12 @@ export const authorityFileName = "authority.pem";
 export const authorityOnRoot = `/etc/provision/${authorityFileName}`;
 
 /** `authority` is the only certificate that the client trusts, in PEM. */
-export type HeadTlsTarget = { url: string; authority: string; localAddress?: string | undefined };
+export type HeadTlsTarget = {
+  url: string;
+  authority: string;
+  localAddress?: string | undefined;
+  localPort?: number;
+};
 
 const connectLimitMs = 10_000;
 
@@ -37,7 +42,7 @@ export function useHeadTls(
 }
 
 /** Opens a TLS connection to the head at an `http://` URL. Resolves only when the head's certificate is verified. */
-function connectHeadTls({ url, authority, localAddress }: HeadTlsTarget): Promise<TLSSocket> {
+function connectHeadTls({ url, authority, localAddress, localPort }: HeadTlsTarget): Promise<TLSSocket> {
   const { promise, resolve, reject } = Promise.withResolvers<TLSSocket>();
   const { hostname: host, port } = new URL(url);
   const plain = connect({
@@ -45,6 +50,7 @@ function connectHeadTls({ url, authority, localAddress }: HeadTlsTarget): Promis
     port: Number(port || 80),
     noDelay: true,
     ...(localAddress && { localAddress }),
+    ...(localPort && { localPort }),
   });
   const limit = setTimeout(
     () => reject(new Error(`no TLS connection within ${connectLimitMs} ms`)),

@@ -11,7 +11,7 @@ export type NextBootRequest = {
   obstacle?: string;
 };
 
-/** The URLs of a boot's files. An agent that does not use TLS sends its credential with the request for the overlay. */
+/** The URLs of a boot's files. */
 export type BootFileUrls = { kernel: string; initrd: string; overlay: string };
 
 /** `later`: the node is in the boot queue, or its reboot was cancelled. `sources` are alternatives, the preferred one first. */

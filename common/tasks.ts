@@ -34,7 +34,7 @@ export type BmcNetwork = {
   channel?: number;
 };
 
-/** It has a secret, so the head sends it only over TLS. */
+/** This task has a secret. */
 export type BmcTask = BmcNetwork & {
   kind: "bmc";
   password: string;

@@ -2,8 +2,7 @@
  * Live updates of a running node's files. Part of the contract (contract.ts).
  *
  * The response to each report names the version of the files that the node should have. If the agent has another, it sends
- * `GET /updates` with `Upgrade: provision-updates`. Only an agent that does not use TLS for its reports adds its credential.
- * After the status 101, the connection carries TLS 1.3: the node
+ * `GET /updates` with `Upgrade: provision-updates`. After the status 101, the connection carries TLS 1.3: the node
  * presents its member certificate, and the head one for member 0 from the authority that the node received at boot. Then:
  *
  *     agent: UpdateRequest as one line of JSON

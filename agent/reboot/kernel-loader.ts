@@ -12,8 +12,6 @@ export type KernelLoad = {
   program: string;
   urls: BootFileUrls;
   commandLine: string;
-  /** The head needs it only for the whole overlay of an image version without TLS. */
-  credential?: string;
   availableBytes: number;
 };
 
@@ -81,11 +79,7 @@ async function sendFiles(load: KernelLoad, kernel: Writable, initrd: Writable): 
     const failed = (error: unknown): never => {
       throw new Error(`the download of the ${file} failed: ${messageOf(error)}`);
     };
-    const headers =
-      file === "overlay" && load.credential !== undefined
-        ? { authorization: `Bearer ${load.credential}` }
-        : {};
-    const response = await download(load.urls[file], headers).catch(failed);
+    const response = await download(load.urls[file]).catch(failed);
     const bytes = Number(response.headers["content-length"]);
     neededBytes += copies * bytes;
     if (neededBytes > load.availableBytes) {
@@ -102,10 +96,10 @@ async function sendFiles(load: KernelLoad, kernel: Writable, initrd: Writable): 
   await send("overlay", initrd);
 }
 
-function download(url: string, headers: Record<string, string>): Promise<IncomingMessage> {
+function download(url: string): Promise<IncomingMessage> {
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
   const { get } = process.getBuiltinModule("node:http");
-  const request = get(url, { headers, agent: false, timeout: silenceMs }, (response) => {
+  const request = get(url, { agent: false, timeout: silenceMs }, (response) => {
     // Without a length, a connection that breaks would look like the end of the file.
     if (response.statusCode === 200 && response.headers["content-length"] !== undefined) resolve(response);
     else request.destroy(new Error(`HTTP status ${response.statusCode}`));

@@ -9,7 +9,7 @@ import { loadKernel } from "./kernel-loader.ts";
 export type Kexec = {
   /** Returns why this machine cannot use kexec, as far as is known without an attempt. */
   refusal: () => string | undefined;
-  load: (urls: BootFileUrls, commandLine: string, credential: string) => Promise<void>;
+  load: (urls: BootFileUrls, commandLine: string) => Promise<void>;
   unload: () => Promise<void>;
   /** Asks init to shut down in order, and then to start the loaded kernel. */
   start: () => Promise<void>;
@@ -19,11 +19,7 @@ const inittab = "/etc/inittab";
 const limitMs = 60_000;
 
 /** Returns kexec for the machine that runs this agent. `program` is the native program, and `isStopping` detects a shutdown. */
-export function machineKexec(
-  program: string,
-  isStopping: () => Promise<boolean>,
-  sendsCredential: boolean,
-): Kexec {
+export function machineKexec(program: string, isStopping: () => Promise<boolean>): Kexec {
   const hasSystemd = (): boolean => existsSync("/run/systemd/system");
   return {
     refusal: () => {
@@ -33,12 +29,11 @@ export function machineKexec(
       if (!existsSync(program)) return "the head could not compile mexec for this node's architecture";
       return hasSystemd() || hasBusyBoxInit() ? undefined : "the image's init is neither systemd nor BusyBox";
     },
-    load: (urls, commandLine, credential) =>
+    load: (urls, commandLine) =>
       loadKernel({
         program,
         urls,
         commandLine,
-        ...(sendsCredential && { credential }),
         availableBytes: freemem(),
       }),
     unload: async () => {

@@ -53,12 +53,12 @@ async function askHead({ head, credential }: RestartDeps, reason: string | undef
 
 /** @throws the error of the last source */
 async function loadFromAnySource(
-  { kexec, credential, say }: RestartDeps,
+  { kexec, say }: RestartDeps,
   { sources, commandLine }: NextBoot & { kind: "kexec" },
 ): Promise<void> {
   for (const urls of sources) {
     try {
-      return await kexec.load(urls, commandLine, credential());
+      return await kexec.load(urls, commandLine);
     } catch (error) {
       if (urls === sources.at(-1)) throw error;
       say(`${messageOf(error)}; trying the next source`);

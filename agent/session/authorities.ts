@@ -6,7 +6,7 @@ import { type InstalledFiles, installedFile } from "../../common/updates.ts";
 import { readJson, readText, replaceFile } from "../lib/files.ts";
 import { certificatesIn, isSignedByAny } from "../lib/certificates.ts";
 
-/** Every program on the node reads this file for each new connection to the head. A boot without TLS does not bring it. */
+/** Every program on the node reads this file for each new connection to the head. */
 const authorityFile = `/etc/provision/${authorityFileName}`;
 
 /** Returns the authorities that the node trusts, in PEM: those of its boot, until a rotation replaces them. */

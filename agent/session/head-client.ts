@@ -53,8 +53,8 @@ const defaultLimitMs = 3000;
 /** The list of the largest cluster is a quarter of this, in bytes. */
 const bodyLimit = 64 << 20;
 
-/** With `authority`, which returns the certificate to trust, all requests use TLS. */
-export function connectHead(url: string, authority?: () => string): HeadClient {
+/** All requests use TLS. `authority` returns the certificate to trust. */
+export function connectHead(url: string, authority: () => string): HeadClient {
   const agent = new Agent({ keepAlive: true, maxFreeSockets: 1 });
   // A handshake continues when its request has timed out, and leaves its connection to the next request.
   let handshake: Promise<void> | undefined;
@@ -67,7 +67,7 @@ export function connectHead(url: string, authority?: () => string): HeadClient {
   const started = (pending: Promise<unknown>): void => {
     handshake = finish(pending);
   };
-  if (authority !== undefined) useHeadTls(agent, () => ({ url, authority: authority() }), started);
+  useHeadTls(agent, () => ({ url, authority: authority() }), started);
   const base = url.replace(/\/+$/, "");
   const ask = async (
     path: string,

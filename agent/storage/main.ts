@@ -91,7 +91,7 @@ const spent = new Map<string, Promise<boolean>>();
 
 async function askHead(request: WipeRequest): Promise<boolean> {
   const config = loadConfig(agentConfigFile);
-  const head = connectHead(config.url, authorityOf(config, agentConfigFile));
+  const head = connectHead(config.url, authorityOf(agentConfigFile));
   try {
     for (let attempt = 0; attempt < 10; attempt++) {
       try {

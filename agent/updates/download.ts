@@ -25,7 +25,6 @@ export type Download = Manifest & { contents: ReadonlyMap<string, Buffer>; delta
 /** What the node needs to reach the head. `authority`, `certificate` and `key` are in PEM. */
 export type UpdateAccess = {
   url: string;
-  credential?: string;
   authority: string;
   certificate: string;
   key: string;
@@ -77,13 +76,12 @@ export async function downloadUpdate(
 
 type Upgraded = { plain: Socket; resumes: boolean };
 
-function upgrade({ url, credential }: UpdateAccess): Promise<Upgraded> {
+function upgrade({ url }: UpdateAccess): Promise<Upgraded> {
   const { promise, resolve, reject } = Promise.withResolvers<Upgraded>();
   const outgoing = request(`${url.replace(/\/+$/, "")}/updates`, {
     agent: false,
     timeout: idleLimitMs,
     headers: {
-      ...(credential && { Authorization: `Bearer ${credential}` }),
       Connection: "Upgrade",
       Upgrade: updatesProtocol,
     },

@@ -17,8 +17,6 @@ import { UnitActions } from "./units.ts";
 export type UpdaterDeps = {
   /** The node's URL on the head. */
   url: string;
-  /** Whether the request for a download, which is plain text, carries the credential. Heads of earlier releases require it. */
-  sendsCredential: boolean;
   /** The node's root directory. */
   root: string;
   /** The file in which the initrd records its problems (problems/recorded.ts). */
@@ -85,7 +83,7 @@ export class Updater {
   }
 
   /** Handles the version in the head's response to a report. Resolves when the update and its reloads are done. Never rejects. */
-  async announced(credential: string, version: string | undefined): Promise<void> {
+  async announced(version: string | undefined): Promise<void> {
     const { url, identity, nowMs } = this.#deps;
     const installed = this.#installed;
     const own = identity();
@@ -100,7 +98,6 @@ export class Updater {
         certificate: own.certificate,
         key: own.key,
         url,
-        ...(this.#deps.sendsCredential && { credential }),
         authority: trustedAuthorities(this.#deps.root) ?? installed.authority,
       };
       const pems = access.certificate + access.authority;

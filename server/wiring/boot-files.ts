@@ -11,7 +11,7 @@ import { RackCaches } from "../netboot/caches/rack-caches.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
 import { identityOf } from "../state/model/boot-identity.ts";
 import { hostArchitecture } from "../state/model/image-architecture.ts";
-import { hasTlsInitrd, type ImageVersion } from "../state/model/image.ts";
+import type { ImageVersion } from "../state/model/image.ts";
 import { accountSource } from "../nodes/overlay/account-source.ts";
 import { LiveUpdates } from "../nodes/overlay/live-updates.ts";
 import { netconsoleSource } from "../nodes/overlay/netconsole-source.ts";
@@ -44,7 +44,6 @@ type Deps = Pick<
   | "unsupportedAgents"
   | "credentials"
   | "access"
-  | "exchanges"
   | "slurm"
   | "registry"
   | "runningNodes"
@@ -59,7 +58,7 @@ const elapsedMs = (): number => performance.now();
 export type BootFiles = ReturnType<typeof createBootFiles>;
 
 export function createBootFiles(deps: Deps) {
-  const { config, catalog, urls, directory, nodeTables, nodeStore, tracker, exchanges, log } = deps;
+  const { config, catalog, urls, directory, nodeTables, nodeStore, tracker, log } = deps;
   const urls6 = config.ipv6 === undefined ? undefined : bootUrls(config.ipv6.address, config.ports.http);
 
   // These give a node its root and its initrd, from the head or from a rack cache.
@@ -85,7 +84,6 @@ export function createBootFiles(deps: Deps) {
     directory,
     catalog,
     tracker,
-    exchanges,
     credentials: deps.credentials,
     access: deps.access,
     serialReports: deps.serialReports,
@@ -137,7 +135,6 @@ export function createBootFiles(deps: Deps) {
     directory,
     catalog,
     tracker,
-    exchanges,
     nodeFiles,
     bootPlans,
     oneTimeBoots,
@@ -211,7 +208,7 @@ function overlayRenderer(
       token: token ?? previewToken,
       bootId: bootIdInToken(token ?? previewToken),
       sshHostKey: await nodeStore.sshHostKey(node.id),
-      logToken: credentials.logToken(node, hasTlsInitrd(image)),
+      logToken: credentials.logToken(node),
       storage: {
         mark: credentials.storageMark(owner),
         owner,

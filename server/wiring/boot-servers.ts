@@ -39,7 +39,7 @@ import { awaitsSerial } from "../state/model/unknown-machines.ts";
 
 export function httpComponent(core: Core, dhcp: DhcpServer | undefined, log: Log): Component {
   const { config, directory, catalog, tracker, bootPlans, bootQueue, bootScripts, liveUpdates } = core;
-  const { credentials, access, exchanges, refusals, registry, acceptTls } = core;
+  const { credentials, access, bootedNodes, refusals, registry, acceptTls } = core;
   const { nodeReports } = core.useCases;
   const heartbeats = new HeartbeatServer({ directory, credentials, nodeReports, refusals, registry, clock });
   const app = nodeFacing(
@@ -54,7 +54,7 @@ export function httpComponent(core: Core, dhcp: DhcpServer | undefined, log: Log
       initrds: core.initrds,
       credentials,
       access,
-      exchanges,
+      bootedNodes,
       acceptTls,
       identities: core.identities,
       refusals,

@@ -90,7 +90,7 @@ export function compose(config: Config, database: Database, options: ComposeOpti
   });
 
   // These decide which client may boot as a node, and which TPM it must have.
-  const { credentials, addresses, access, exchanges }: BootAccessParts = createBootAccess({
+  const { credentials, addresses, access, bootedNodes }: BootAccessParts = createBootAccess({
     config,
     database,
     nodeTables,
@@ -98,7 +98,6 @@ export function compose(config: Config, database: Database, options: ComposeOpti
     tracker,
     refusals,
     runningNodes: () => runningNodes.current(),
-    otherRefusal: (node) => (identities.needsTpm(node) ? "the node needs its TPM to boot" : undefined),
     log,
   });
   const identities = createIdentities({ directory, nodeTables, credentials, jobRules, refusals });
@@ -158,7 +157,6 @@ export function compose(config: Config, database: Database, options: ComposeOpti
     unsupportedAgents,
     credentials,
     access,
-    exchanges,
     slurm,
     registry,
     runningNodes,
@@ -237,7 +235,7 @@ export function compose(config: Config, database: Database, options: ComposeOpti
     credentials,
     addresses,
     access,
-    exchanges,
+    bootedNodes,
     identities,
 
     tasks,

@@ -200,16 +200,15 @@ async function removeLeftoverNat(device: string, searchPath: string, log: Log): 
 
 /** Receives the nodes' journals. */
 function logsComponent(core: Core, log: Log): Component {
-  const { config, directory, journals, credentials, access, exchanges, acceptTls } = core;
+  const { config, directory, journals, credentials, access, acceptTls } = core;
   const { interface: device, address, ports } = config;
   const receiver = new JournalReceiver({
     listener: logListener(config),
     store: journals,
     acceptTls,
-    authenticate: (nodeId, token, client, overTls) => {
+    authenticate: (nodeId, token, client) => {
       const node = directory.byId(nodeId);
-      if (node === undefined || !equal(token, credentials.logToken(node, overTls))) return undefined;
-      if (!overTls && exchanges.plainTextRefusal(node) !== undefined) return undefined;
+      if (node === undefined || !equal(token, credentials.logToken(node))) return undefined;
       return access.isNode(node, { address: client }) ? node : undefined;
     },
     exists: ({ id, machineId }) => directory.byId(id)?.machineId === machineId,

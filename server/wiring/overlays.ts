@@ -4,7 +4,6 @@ import { Overlays } from "../netboot/boot/overlays.ts";
 import { overlayArchive } from "../nodes/overlay/files/overlay.ts";
 import { textFile } from "../nodes/overlay/files/overlay-file.ts";
 import { initrdSettings } from "../nodes/tpm/decide.ts";
-import { hasTlsInitrd } from "../state/model/image.ts";
 import { isPublic } from "../nodes/overlay/files/public-part.ts";
 import type { Core } from "./core.ts";
 
@@ -15,7 +14,7 @@ type Deps = Pick<
   | "credentials"
   | "access"
   | "addresses"
-  | "exchanges"
+  | "bootedNodes"
   | "identities"
   | "bootPlans"
   | "initrds"
@@ -26,13 +25,13 @@ type Deps = Pick<
 
 /** Assembles the two parts of each node's overlay. `dhcp` is undefined in proxy mode. */
 export function overlaysOf(deps: Deps, dhcp: Pick<DhcpServer, "isLeased"> | undefined): Overlays {
-  const { config, directory, credentials, access, addresses, exchanges, identities } = deps;
+  const { config, directory, credentials, access, addresses, bootedNodes, identities } = deps;
   const { bootPlans, initrds, nodeFiles, nodeNics, overlay } = deps;
   return new Overlays({
     credentials,
     access,
     addresses,
-    exchanges,
+    bootedNodes,
     initrds,
     scriptedImage: (node) => bootPlans.scriptedImage(node),
     identify: (node, { identity, ...caller }) => identities.admit(node, caller, identity),
@@ -48,7 +47,7 @@ export function overlaysOf(deps: Deps, dhcp: Pick<DhcpServer, "isLeased"> | unde
     secretArchive: async (node, token, image) => {
       const files = await overlay(node, token, image);
       nodeNics.boots(node);
-      return overlayArchive(hasTlsInitrd(image) ? files.filter((file) => !isPublic(file)) : files);
+      return overlayArchive(files.filter((file) => !isPublic(file)));
     },
   });
 }

@@ -32,7 +32,7 @@ export type Head = {
   /** Starts the head with the state that it had when it stopped. */
   resume: () => Promise<StartedHead>;
   /** Writes a tiny version of `debian-13`. */
-  writeSyntheticImage: (options?: { bytes: number; tls: boolean }) => void;
+  writeSyntheticImage: (bytes?: number) => void;
 };
 
 /** `startSeconds`: until it says that it serves. */
@@ -110,8 +110,7 @@ export async function prepareHead(
       return await resume(variables);
     },
     resume,
-    writeSyntheticImage: ({ bytes, tls } = { bytes: 4096, tls: true }) =>
-      writeSyntheticImage(place("images"), "debian-13", bytes, { tls }),
+    writeSyntheticImage: (bytes = 4096) => writeSyntheticImage(place("images"), "debian-13", bytes),
   };
 }
 

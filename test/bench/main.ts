@@ -42,7 +42,6 @@ import { stormSuite } from "./storm-suite.ts";
 import { type Machine, renderReport } from "./table.ts";
 import { takeoverSuite } from "./takeover-suite.ts";
 import { tftpSuite } from "./tftp-suite.ts";
-import { tlsSuite } from "./tls-suite.ts";
 import { tpmSuite } from "./tpm-suite.ts";
 import { updatesSuite } from "./updates-suite.ts";
 import { cacheDirectory, openWorkplace } from "./workplace.ts";
@@ -58,7 +57,6 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   storm: stormSuite,
   "link-storm": linkStormSuite,
   "site-storm": siteStormSuite,
-  tls: tlsSuite,
   scale: scaleSuite,
   pauses: pausesSuite,
   import: importSuite,

@@ -11,7 +11,6 @@ export const suites = [
   "storm",
   "link-storm",
   "site-storm",
-  "tls",
   "scale",
   "pauses",
   "import",

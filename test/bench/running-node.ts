@@ -38,7 +38,6 @@ export function startInstallingNode(root: string, image: string, overlay: Uint8A
   const members = new Members();
   const updater = new Updater({
     url: config.url,
-    sendsCredential: false,
     root,
     initrdProblems: join(root, "problems"),
     identity: () => members.own,
@@ -136,7 +135,7 @@ function startAgent({ root, config, head, members, list, updater }: AgentParts):
       reported: (secret, response) => {
         void joining
           .reported(secret, response.members, response.membersDelta)
-          .then(() => updater.announced(secret, response.updates));
+          .then(() => updater.announced(response.updates));
       },
     });
   // Real agents are not synchronized.

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import pLimit from "p-limit";
-import { privateOverlay } from "../support/netboot/private-overlay.ts";
+import { privateOverlay } from "../support/netboot/node-requests.ts";
 import { firstNodeMac } from "./head.ts";
 import { type Expectation, type RunningNode, startInstallingNode, startSharingNode } from "./running-node.ts";
 

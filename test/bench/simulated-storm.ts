@@ -38,7 +38,7 @@ export async function simulatedStorms(
 
 async function simulate(head: Head, storm: Storm, measurements: Measurements): Promise<void> {
   const words = ["--nodes", String(machines), "--firmware", storm.firmware, "--pace", "0", "--json"];
-  // These dummy files are as large as those of the other storms, and belong to an image version with TLS.
+  // These dummy files are as large as those of the other storms.
   words.push("--file-size", "4M");
   // Its exit status is 1 when one of the machines failed: how many is what is asked for.
   const output = await head.provisionWith([1], "simulate", ...words, ...(storm.files ? [] : ["--no-files"]));

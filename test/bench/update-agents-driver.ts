@@ -10,7 +10,7 @@ import { runProgram } from "../../agent/lib/run-program.ts";
 import { Updater } from "../../agent/updates/updater.ts";
 import { reportIntervalMs } from "../../common/contract.ts";
 import { layRoot } from "../support/nodes/node-root.ts";
-import { privateOverlay } from "../support/netboot/private-overlay.ts";
+import { privateOverlay } from "../support/netboot/node-requests.ts";
 import { runSimulatedAgent } from "../support/nodes/simulated-agent.ts";
 import { firstNodeMac } from "./head.ts";
 
@@ -35,13 +35,12 @@ async function boot(index: number, root: string, files?: RegExp): Promise<void> 
 async function startAgent(root: string): Promise<void> {
   const configFile = join(root, "etc/provision/agent.json");
   const config = loadConfig(configFile);
-  const head = connectHead(config.url, authorityOf(config, configFile));
+  const head = connectHead(config.url, authorityOf(configFile));
   const members = new Members();
   const say = (): void => undefined;
   const joining = new Joining({ head, members, keyFile: join(root, "member-key"), say });
   const updater = new Updater({
     url: config.url,
-    sendsCredential: config.tls !== true,
     root,
     initrdProblems: join(root, "problems"),
     identity: () => members.own,
@@ -59,7 +58,7 @@ async function startAgent(root: string): Promise<void> {
     reported: (secret, response) => {
       // Later member lists are not fetched, because one process cannot parse them for all agents.
       if (members.current === undefined) void joining.reported(secret, response.members);
-      else void updater.announced(secret, response.updates);
+      else void updater.announced(response.updates);
     },
   });
   while (members.current === undefined) await sleep(200);

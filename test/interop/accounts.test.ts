@@ -20,6 +20,7 @@ import { listFromHead, readFromHead } from "../support/head/head-socket.ts";
 import { createRack, type Rack } from "../support/network/netns.ts";
 import { imageFiles, layRoot, writeTree } from "../support/nodes/node-root.ts";
 import { until } from "../support/general/until.ts";
+import { bootWithCurl } from "../support/netboot/node-requests.ts";
 
 // A real head with its own /etc and a second NSS source, and a real agent whose root is a directory. The tests run in order.
 const place = mkdtempSync(join(tmpdir(), "provision-test-"));
@@ -71,7 +72,7 @@ before(async () => {
   const script = await curl(
     `http://10.77.0.1:8080/boot/${rack.client("n1").mac.replaceAll(":", "-")}/script.ipxe`,
   );
-  await curl("-o", at("overlay"), /http\S+\/overlay/.exec(script.stdout)?.[0] ?? "");
+  await bootWithCurl(curl, script.stdout, at("overlay"));
   layRoot(at("root"), image, readFileSync(at("overlay")));
 });
 

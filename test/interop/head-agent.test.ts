@@ -27,12 +27,14 @@ import { createHeadProcess, type HeadProcess } from "../support/head/head-proces
 import { createRack, type Rack } from "../support/network/netns.ts";
 import { scaled, timeLimit } from "../support/general/time-limit.ts";
 import { startWaitingWork } from "../support/jobs/waiting-work.ts";
+import { bootWithCurl, type CurlBoot } from "../support/netboot/node-requests.ts";
 
 /** A real head with its agent, and a node whose agent is certified by it. Needs root, cgroup v2 and a C compiler. */
 let rack: Rack;
 let head: HeadProcess;
 let place: string;
 let node: ({ kill: (signal: NodeJS.Signals) => boolean } & Promise<unknown>) | undefined;
+let boot: CurlBoot;
 let secret = "";
 let publicKey = "";
 const scripts = join(import.meta.dirname, "../../scripts");
@@ -41,21 +43,15 @@ const networkOf = (name: string): string => `--net=/run/netns/${rack.client(name
 const freshKey = () => generateKeyPairSync("ec", { namedCurve: "prime256v1" });
 
 /** As curl on that machine gets it. */
-async function fetchFrom(client: string, path: string, ...words: string[]) {
+async function fetchFrom(client: string, ...words: string[]) {
   const argv = [networkOf(client), "curl", "-sS", "-m", "30", "-w", "\n%{http_code}"];
-  const url = `http://10.77.0.1:8080${path}`;
-  const { stdout } = await execa("nsenter", [...argv, ...words, url], { encoding: "latin1" });
+  const { stdout } = await execa("nsenter", [...argv, ...words], { encoding: "latin1" });
   const end = stdout.lastIndexOf("\n");
   return { text: stdout.slice(0, end), status: Number(stdout.slice(end + 1)) };
 }
 
 const ask = (client: string, path: string, bearer: string | undefined, body?: object) =>
-  fetchFrom(
-    client,
-    path,
-    ...(bearer === undefined ? [] : ["-H", `Authorization: Bearer ${bearer}`]),
-    ...(body === undefined ? [] : ["-H", "Content-Type: application/json", "-d", JSON.stringify(body)]),
-  );
+  fetchFrom(client, ...boot.request(path, bearer ?? "", body));
 
 /** One of the cluster's commands on the head. */
 async function run(name: string, ...argv: string[]) {
@@ -114,12 +110,12 @@ const knows = async (name: string): Promise<boolean> => {
 
 async function bootNode(): Promise<void> {
   const mac = rack.client("a").mac.replaceAll(":", "-");
-  const script = (await fetchFrom("a", `/boot/${mac}/script.ipxe`)).text;
-  const overlay = new URL(/http\S+\/overlay/.exec(script)?.[0] ?? assert.fail(script)).pathname;
-  const token = /"token": ?"([0-9a-f.-]+)"/.exec((await fetchFrom("a", overlay)).text)?.[1] ?? "";
+  const script = (await fetchFrom("a", `http://10.77.0.1:8080/boot/${mac}/script.ipxe`)).text;
+  const curl = (...args: string[]) => rack.exec(rack.client("a"), ["curl", "-sS", ...args]);
+  boot = await bootWithCurl(curl, script, join(place, "overlay"));
   secret = randomBytes(32).toString("hex");
   const credentialDigest = createHash("sha256").update(secret).digest("hex");
-  assert.equal((await ask("a", "/node/n001/credential", token, { credentialDigest })).status, 204);
+  assert.equal((await ask("a", "/node/n001/credential", boot.token, { credentialDigest })).status, 204);
 }
 
 before(async () => {

@@ -9,6 +9,7 @@ import { FrontendRack, headAddress } from "../support/frontend/frontend-rack.ts"
 import { readFromHead } from "../support/head/head-socket.ts";
 import { imageFiles, layRoot, writeTree } from "../support/nodes/node-root.ts";
 import { until } from "../support/general/until.ts";
+import { bootWithCurl } from "../support/netboot/node-requests.ts";
 
 /** A real head with HAProxy, and three whole agents from their overlays. Each agent has its own network, /dev, /run and /proc/meminfo. */
 let cluster: FrontendRack;
@@ -34,7 +35,7 @@ async function boot(name: string, gibibytes: number): Promise<void> {
   const root = join(cluster.directory, `boot-${(boots += 1)}`);
   const mac = cluster.rack.client(name).mac.replaceAll(":", "-");
   const script = await cluster.curl(name, `http://${headAddress}:8080/boot/${mac}/script.ipxe`);
-  await cluster.curl(name, "-o", `${root}.cpio`, /http\S+\/overlay/.exec(script)?.[0] ?? assert.fail(script));
+  await bootWithCurl((...args) => cluster.curl(name, ...args), script, `${root}.cpio`);
   layRoot(root, join(cluster.directory, "image"), readFileSync(`${root}.cpio`));
   writeFileSync(join(root, "meminfo"), `MemTotal: ${gibibytes * 2 ** 20} kB\nMemAvailable: ${2 ** 20} kB\n`);
   const argv = ["unshare", "--mount", "sh", "-c", startAgent, "sh", root, process.execPath];

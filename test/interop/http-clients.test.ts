@@ -50,6 +50,7 @@ function storeImage(directory: string): void {
     bytes: 1,
     node: { sha256: "0" },
     packages: {},
+    initrdFeatures: ["tls"],
   };
   writeFileSync(join(directory, version, "manifest.json"), JSON.stringify(manifest));
   symlinkSync(version, join(directory, "current"));

@@ -17,7 +17,7 @@ test("doctor finds a lab's interface, and the lab has the defaults of init", tim
   const paths = labPaths(`doctor${process.pid}`);
   t.after(() => removeLab(paths));
   const [imageStore, addresses] = [temporaryDirectory(t), labAddresses([])];
-  writeSyntheticImage(imageStore, "debian-13", 4096, { tls: true });
+  writeSyntheticImage(imageStore, "debian-13", 4096);
   mkdirSync(paths.directory);
   await makeNetwork(paths.namespace, addresses);
   prepareHead(

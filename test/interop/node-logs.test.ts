@@ -25,7 +25,6 @@ let rack: Rack;
 let head: HeadProcess;
 let nodePid = 0;
 let token = "";
-let tokensOfFirst: string[] = [];
 
 const nodeSystem = `
   mount -t cgroup2 none /sys/fs/cgroup
@@ -64,9 +63,14 @@ async function status(): Promise<ComponentStatus | undefined> {
 }
 
 /** Sends a greeting and lines from a client, and returns the head's response. */
-async function send(client: string, greeting: string, lines: string): Promise<string> {
-  const script = `exec 3<>/dev/tcp/10.77.0.1/8514; echo "${greeting}" >&3; read -r reply <&3; echo $reply; [ $reply = denied ] || cat >&3`;
-  return (await rack.exec(rack.client(client), ["bash", "-c", script], { input: lines })).stdout;
+async function send(client: string, greeting: string, lines: string, transport = "tls"): Promise<string> {
+  const script = `const socket = require("node:${transport}").connect({ host: "10.77.0.1", port: 8514, rejectUnauthorized: false });
+    socket.on("error", () => {}).write(process.argv[1] + "\\n");
+    socket.once("data", (reply) => (process.stdout.write(reply), process.stdin.pipe(socket)));`;
+  const { stdout } = await rack.exec(rack.client(client), [process.execPath, "-e", script, greeting], {
+    input: lines,
+  });
+  return stdout.trim();
 }
 
 before(async () => {
@@ -77,14 +81,12 @@ before(async () => {
     ],
   });
   head = createHeadProcess(rack, directory, { nfsBackend: "none", networkServices: { logs: true } });
-  writeSyntheticImage(join(directory, "images"), "debian-13", 4096, { tls: true });
+  writeSyntheticImage(join(directory, "images"), "debian-13", 4096);
   await head.provision("add-node", "n[001-002]", "--mac", "52:54:00:77:00:01+", "--ip", "10.77.0.11+");
   const core = await openCore(loadConfig(head.config), { log: silentLog });
   const [first, second] = core.directory.nodes();
   assert.ok(first && second);
   token = core.credentials.logToken(second);
-  tokensOfFirst = [false, true].map((overTls) => core.credentials.logToken(first, overTls));
-  await core.exchanges.recordTls(first);
   const files = (await overlayWithoutPrograms(core, first)).filter(({ path }) =>
     /logs\.env|send-journal|authority\.pem/.test(path),
   );
@@ -139,8 +141,7 @@ test("only a node's own address and token are accepted, and bad lines are skippe
     `${JSON.stringify({ __REALTIME_TIMESTAMP: "1", SYSLOG_IDENTIFIER: "test", MESSAGE })}\n`;
   assert.equal(await send("n001", greeting(token), ""), "denied");
   assert.equal(await send("n001", greeting(token, 1), ""), "denied");
-  // n001 has used TLS, so none of its tokens is accepted in plain text.
-  for (const own of tokensOfFirst) assert.equal(await send("n001", greeting(own, 1), ""), "denied");
+  assert.notEqual(await send("n002", greeting(token), "", "net"), "ok");
   assert.equal(await send("n002", greeting("0".repeat(64)), ""), "denied");
   assert.equal(await send("n002", "GET / HTTP/1.1", ""), "denied");
   assert.equal(

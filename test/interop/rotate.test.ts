@@ -14,7 +14,6 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { encodeMessage } from "../../agent/gossip/message.ts";
-import { headTlsName } from "../../common/head-tls.ts";
 import type { NodeResponse } from "../../server/state/model/responses/nodes.ts";
 import type {
   RotationResponse,
@@ -31,10 +30,9 @@ import { createRack, type Rack } from "../support/network/netns.ts";
 import { imageFiles, layRoot, writeTree } from "../support/nodes/node-root.ts";
 import { scaled } from "../support/general/time-limit.ts";
 import { until } from "../support/general/until.ts";
-import { readArchive } from "../unit/nodes/overlay/files/read-archive.ts";
+import { bootWithCurl } from "../support/netboot/node-requests.ts";
 
-// A real head with its agent, and real agents whose roots are directories. n1 has an image without TLS, n2 has one with it, and n3 is
-// never booted. The tests run in order.
+// A real head with its agent, and real agents whose roots are directories. n3 is never booted. The tests run in order.
 const place = mkdtempSync(join(tmpdir(), "provision-test-"));
 const at = (path: string): string => join(place, path);
 const image = at("images/debian-13/20260101-00000000/rootfs");
@@ -75,25 +73,7 @@ async function boot(name: string): Promise<void> {
   const client = rack.client(name);
   const curl = (...words: string[]) => rack.exec(client, ["curl", "-fsS", ...words]);
   const script = await curl(`http://10.77.0.1:8080/boot/${client.mac.replaceAll(":", "-")}/script.ipxe`);
-  await curl("-o", at(`${name}.overlay`), /http\S+\/overlay/.exec(script.stdout)?.[0] ?? "");
-  const publicPart = readArchive(readFileSync(at(`${name}.overlay`)));
-  const textOf = (file: string): string => {
-    const entry = publicPart.find(({ path }) => path === `/provision/${file}`);
-    return entry?.kind === "file" ? Buffer.from(entry.content).toString() : "";
-  };
-  if (textOf("authority.pem") !== "") {
-    writeFileSync(at("authority.pem"), textOf("authority.pem"));
-    const bootId = /^PROVISION_TOKEN='?([^'\n]+)/m.exec(textOf("boot.env"))?.[1] ?? "";
-    const tunnel = ["--proxy", "http://10.77.0.1:8080", "--noproxy", "", "--cacert", at("authority.pem")];
-    const request = ["-H", `Authorization: Bearer ${bootId}`, "--json", "{}"];
-    await curl(
-      ...tunnel,
-      ...request,
-      "-o",
-      at(`${name}.overlay`),
-      `https://${headTlsName}/node/${name}/overlay`,
-    );
-  }
+  await bootWithCurl(curl, script.stdout, at(`${name}.overlay`));
   layRoot(at(name), image, readFileSync(at(`${name}.overlay`)));
   startAgent(name);
 }
@@ -155,18 +135,9 @@ before(async () => {
   });
   writeSyntheticImage(at("images"), "debian-13", 4096);
   writeTree(image, imageFiles);
-  writeSyntheticImage(at("images"), "with-tls", 4096);
-  writeTree(at("images/with-tls/current/rootfs"), imageFiles);
-  const manifest = at("images/with-tls/current/manifest.json");
-  writeFileSync(
-    manifest,
-    JSON.stringify({ ...JSON.parse(readFileSync(manifest, "utf8")), initrdFeatures: ["tls"] }),
-  );
   await head.start({ groups: true });
   await provision("add-node", "n[1-3]", "--mac", `${rack.client("n1").mac}+`, "--ip", "10.77.0.11+");
-  await provision("set-node", "n2", "--image", "with-tls");
   for (const name of names) await boot(name);
-  assert.match(onNode("n2", "/etc/provision/agent.json"), /"tls": true/);
   mkdirSync(at("bin"));
   writeFileSync(at("bin/mexec"), readFileSync(at("n1/usr/lib/provision/mexec")), { mode: 0o755 });
   await runsJobs("n1", "n2");

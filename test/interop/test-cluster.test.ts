@@ -75,7 +75,7 @@ async function createScene(t: TestContext) {
     writeFileSync(join(directory, name), text, { mode });
     return join(directory, name);
   };
-  writeSyntheticImage(join(directory, "images"), "debian-13", 4096, { tls: true });
+  writeSyntheticImage(join(directory, "images"), "debian-13", 4096);
   const keys: Record<string, unknown> = {
     ...(parse(readFileSync(head.config, "utf8")) as object),
     exports: {},

@@ -1,15 +1,6 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -37,8 +28,10 @@ let head: HeadProcess;
 before(async () => {
   rack = await createRack({ clients: nodes.map((name, at) => ({ name, address: `10.77.0.1${at + 1}/24` })) });
   head = createHeadProcess(rack, directory, { nfsBackend: "none" });
-  writeSyntheticImage(join(directory, "images"), "debian-13", 4096, { tls: true });
+  writeSyntheticImage(join(directory, "images"), "debian-13", 4096);
   writeSyntheticImage(join(directory, "images"), "old", 4096);
+  const manifest = join(directory, "images/old/current/manifest.json");
+  writeFileSync(manifest, readFileSync(manifest, "utf8").replace('["tls"]', "[]"));
   writeTree(join(directory, "images/debian-13/current/rootfs"), imageFiles);
   await head.start();
   await provision("add-node", "n[001-002]", "--mac", "52:54:00:77:00:01+", "--ip", "10.77.0.11+");
@@ -74,13 +67,14 @@ async function load(node: string) {
   const place = join(initramfs, "provision");
   const environment = join(place, "boot.env");
   writeFileSync(environment, readFileSync(environment, "utf8").replace("'/provision/", `'${place}/`));
-  const run = (name: string, words: string[], patience = 60) =>
+  const run = (name: string, words: string[], patience = 60, prefix: string[] = []) =>
     rack.exec(
       rack.client(node),
       [
+        ...prefix,
         "env",
         `PROVISION=${place}`,
-        `LIB=${lib}`,
+        `LIB=${initramfs}/usr/lib`,
         `PATIENCE_SECONDS=${patience}`,
         "bash",
         join(scripts, name),
@@ -90,11 +84,6 @@ async function load(node: string) {
     );
   return { place, run, read: (path: string) => readFileSync(join(place, path), "utf8") };
 }
-
-/** The initrd's libraries, without those for a TPM. */
-const lib = join(directory, "lib");
-mkdirSync(lib);
-writeFileSync(join(lib, "provision-head.sh"), readFileSync(join(scripts, "provision-head.sh")));
 
 test("a boot, its reports and a live update show no secret on the wire", async (t) => {
   const setSecret = (text: string) =>
@@ -179,30 +168,33 @@ test("the initrd waits for a head that is down, and accepts the new certificate 
   assert.equal(read("root/etc/hostname"), "n002\n");
 });
 
-test("a node that has used TLS boots an old image only with allowPlainBoot, and none does with requireTls", async () => {
-  const doctor = async (): Promise<string[]> => {
-    const { checks } = JSON.parse((await head.provision("doctor", "--json")).stdout) as {
-      checks: CheckJson[];
-    };
-    return checks
-      .filter(({ name, detail }) => name === "node tls" && detail.includes("n002"))
-      .map(({ state, detail }) => `${state} ${detail}`);
-  };
-  await provision("set-node", "n002", "--image", "old");
-  assert.match(await bootScript("n002"), /this node must use TLS/);
-  assert.match(
-    (await why("n002")).summary,
-    /cannot boot: image old@\S+ was built without TLS.*allowPlainBoot=true/,
+test("a process that cannot bind a privileged port gets no secret, and `why` explains the refusal", async () => {
+  const { place, run } = await load("n002");
+  // In a user namespace of its own, a process keeps its files but has no privilege on the node's network.
+  const asUser = ["unshare", "--map-user=1234", "--map-group=1234"];
+  const { exitCode, stdout } = await run("fetch-overlay.sh", ["root", "root mounted"], 0, asUser);
+  assert.deepEqual(
+    [exitCode, stdout],
+    [1, "cannot fetch the node's overlay: this request must come from a port below 1024"],
   );
-  assert.deepEqual(await doctor(), ["fail n002: cannot boot, because old@20260101-00000000 has no TLS"]);
+  assert.equal((await run("fetch-overlay.sh", [], 0, ["unshare", "--map-root-user"])).exitCode, 75);
+  assert.equal(existsSync(join(place, "root")), false);
+  const { phase, findings, tryNext } = await why("n002");
+  assert.equal(phase, "overlay");
+  assert.match(findings.join("\n"), /10\.77\.0\.12 requested the node's secrets from an unprivileged port/);
+  assert.match(tryNext.join("\n"), /find out which user sent the request/);
+  assert.equal((await run("fetch-overlay.sh", [])).exitCode, 0);
+});
 
-  await provision("set-node", "n002", "--setting", "allowPlainBoot=true");
-  assert.equal((await load("n002")).read("root/etc/hostname"), "n002\n");
-  assert.match((await doctor()).join(), /^warn n002: old@\S+ has no TLS/);
-
-  await head.stop();
-  writeFileSync(head.config, "requireTls: true\n", { flag: "a" });
-  await head.start();
-  assert.match(await bootScript("n002"), /this node must use TLS/);
-  assert.match((await why("n002")).summary, /requireTls is true/);
+test("an image without TLS does not boot, and `why` and `doctor` name the repair", async () => {
+  await provision("set-node", "n002", "--image", "old");
+  const reason = /image old@\S+ is too old to boot/;
+  assert.match(await bootScript("n002"), reason);
+  const { summary, tryNext } = await why("n002");
+  assert.match(summary, reason);
+  assert.match(tryNext.join(), /provision build-image old --force/);
+  const { checks } = JSON.parse((await head.provision("doctor", "--json")).stdout) as { checks: CheckJson[] };
+  const check = checks.find(({ name }) => name === "old image");
+  assert.equal(check?.state, "fail");
+  assert.match(JSON.stringify(check), /provision build-image old --force/);
 });

@@ -10,8 +10,7 @@ import { until } from "../support/general/until.ts";
 
 test("a standby that takes over knows the node's TPM, and accepts a proof that the other head has asked for", async (t) => {
   const { rack, heads, ready } = await createHeadPair(t, { nfsBackend: "none" });
-  for (const { member } of heads)
-    writeSyntheticImage(join(member.directory, "images"), "debian-13", 4096, { tls: true });
+  for (const { member } of heads) writeSyntheticImage(join(member.directory, "images"), "debian-13", 4096);
   const { active, standby } = await ready();
   const host = rack.client("client");
   const added = await active.provision("add-node", "n1", "--mac", host.mac, "--ip", clientAddress);

@@ -25,7 +25,7 @@ test("a node's secrets go only to its TPM", async (suite) => {
   suite.after(rack.dispose);
   const host = rack.client("node");
   const head = createHeadProcess(rack, directory, { nfsBackend: "none" });
-  writeSyntheticImage(join(directory, "images"), "debian-13", 4096, { tls: true });
+  writeSyntheticImage(join(directory, "images"), "debian-13", 4096);
   await head.start();
 
   const provision = async (...words: string[]): Promise<string> =>

@@ -1,5 +1,5 @@
 import { foreignFileChecks } from "./foreign-file-checks.ts";
-import { ipxeAgeChecks, unknownMachineChecks } from "../../netboot/boot/doctor.ts";
+import { ipxeAgeChecks, oldImageChecks, unknownMachineChecks } from "../../netboot/boot/doctor.ts";
 import { cacheChecks } from "../../netboot/caches/doctor.ts";
 import { switchChecks } from "../../nodes/discovery/doctor.ts";
 import { healthWarnings } from "../../nodes/health/doctor.ts";
@@ -13,7 +13,6 @@ import type { Check } from "../../state/model/check.ts";
 import type { ComponentStatus, StatusResponse, UpgradeStep } from "../../state/model/responses/head.ts";
 import type { IdentitySummary } from "../../state/model/responses/identities.ts";
 import type { ImageResponse } from "../../state/model/responses/images.ts";
-import type { PlainNodeResponse } from "../../state/model/responses/plain-nodes.ts";
 import { slurmChecks } from "../../workload/slurm/doctor.ts";
 import { accountChecks } from "./account-checks.ts";
 import { apiChecks, tokenChecks } from "./api-checks.ts";
@@ -23,7 +22,6 @@ import { heartbeatChecks } from "./heartbeat-check.ts";
 import { localeChecks } from "./locale-check.ts";
 import { selinuxChecks } from "./selinux-checks.ts";
 import { timeZoneChecks } from "./time-zone-check.ts";
-import { tlsChecks } from "./tls-checks.ts";
 import { isolationChecks } from "../../testbed/isolation/doctor.ts";
 
 /** These facts come from the head or its database. All fields are absent if neither can be read. */
@@ -34,7 +32,6 @@ export type Reported = {
   hasRootKeyFiles?: boolean;
   upgradeSteps?: readonly UpgradeStep[];
   identities?: IdentitySummary | undefined;
-  plainNodes?: readonly PlainNodeResponse[] | undefined;
 };
 
 type Facts = Reported &
@@ -60,7 +57,7 @@ export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promi
   unknownMachineChecks,
   healthWarnings,
   nodeClockChecks,
-  ({ config, plainNodes }) => (plainNodes ? tlsChecks(config, plainNodes) : []),
+  oldImageChecks,
   ({ config }) => timeZoneChecks(config, new Date().getTimezoneOffset()),
   ({ config }) => localeChecks(config),
   ({ config, status }) => apiChecks(config.api, status?.api, Date.now()),

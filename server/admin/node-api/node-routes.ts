@@ -6,8 +6,8 @@ import { membersHeader } from "../../../common/membership.ts";
 import { taskHeader } from "../../../common/tasks.ts";
 import { updatesHeader } from "../../../common/updates.ts";
 import type { BootAccess } from "../../netboot/boot/access.ts";
+import type { BootedNodes } from "../../netboot/boot/booted-nodes.ts";
 import type { Credentials, Proof } from "../../netboot/boot/credentials.ts";
-import type { Exchanges } from "../../netboot/boot/exchanges.ts";
 import type { InitrdCaller, Overlays } from "../../netboot/boot/overlays.ts";
 import type { Clock } from "../../base/lib/clock.ts";
 import { AppError } from "../../base/lib/errors.ts";
@@ -43,7 +43,7 @@ export type NodeRouteDeps = {
   directory: Directory;
   credentials: Credentials;
   access: BootAccess;
-  exchanges: Pick<Exchanges, "plainTextRefusal" | "recordTls">;
+  bootedNodes: BootedNodes;
   overlays: Pick<Overlays, "forInitrd">;
   identities: Pick<Identities, "challenge">;
   transfers: Transfers;
@@ -115,8 +115,8 @@ async function exchangeToken(deps: NodeRouteDeps, request: Request, response: Re
   const address = clientAddress(request);
   const isExchanged = await deps.nodeReports.exchangeToken(node, bearer, proof, credentialDigest, address);
   if (!isExchanged) throw refusal(deps, request, node, "a boot token that is invalid or already used");
-  // The boot has recorded that the node uses TLS, but a database that was restored from a backup may lack that record.
-  if (isEncrypted(request)) await deps.exchanges.recordTls(node);
+  // A database that was restored from a backup may lack this record.
+  await deps.bootedNodes.add(node);
   response.status(204).end();
 }
 
@@ -147,7 +147,7 @@ function sendTask(deps: NodeRouteDeps, request: Request, response: Response): vo
   const { node } = authenticateAgent(deps, request);
   if (!deps.access.isNode(node, { address: clientAddress(request) }))
     throw refusal(deps, request, node, "a request for a task from another address than the node's");
-  const task = deps.nodeReports.task(node, isEncrypted(request), checked(taskRequestSchema, request.body));
+  const task = deps.nodeReports.task(node, checked(taskRequestSchema, request.body));
   if (task === undefined) response.status(204).end();
   else response.json(task);
 }
@@ -248,15 +248,8 @@ function authenticate(
   }
   const senders = nodes.map((node) => ({ node, bearer, proof: deps.credentials.prove(node, bearer) }));
   const sender = senders.find(({ proof }) => proof !== "nothing");
-  if (sender === undefined || (sender.proof === "boot-id" && !isEncrypted(request)))
-    return { node: first, bearer, proof: "nothing" };
-  if (!isEncrypted(request))
-    deps.access.refusePlain(
-      sender.node,
-      { address },
-      "credential",
-      deps.exchanges.plainTextRefusal(sender.node),
-    );
+  if (sender === undefined) return { node: first, bearer, proof: "nothing" };
+  if (!isEncrypted(request)) throw plainTextRefusal(deps, sender.node, address, sender.proof);
   if (sender.proof !== "credential") {
     if (sender.proof !== "boot-id" && !deps.access.isNode(sender.node, { address }))
       deps.nodeReports.refusedAt(sender.node, address);
@@ -274,12 +267,16 @@ function authenticateAgent(deps: NodeRouteDeps, request: Request): { node: Clust
   throw refusal(deps, request, sender.node, "a credential that does not match the node's current boot");
 }
 
-/** Authenticates a node's initrd. It must use TLS, the current boot ID and the node's address, and no agent may be reporting. */
+/** Authenticates a node's initrd. It needs the current boot ID, the node's address and a privileged port, and no agent may be reporting. */
 function authenticateInitrd(deps: NodeRouteDeps, request: Request): InitrdCaller & { node: ClusterNode } {
   const { node, bearer, proof } = authenticate(deps, request);
   const address = clientAddress(request);
-  if (proof === "boot-id") return { node, bootId: bearer, address };
-  const error = refusal(deps, request, node, "a request without TLS, or for a boot that is not current");
+  if (proof === "boot-id") {
+    // Any user of the node can get a boot ID, by posing as its loader.
+    deps.access.requirePrivilege(node, address, request.socket.remotePort ?? Infinity);
+    return { node, bootId: bearer, address };
+  }
+  const error = refusal(deps, request, node, "a request for a boot that is not current");
   // The initrd shows the message on the console. Other clients must not learn which nodes exist.
   if (!deps.access.isNode(node, { address })) throw error;
   throw new AppError("forbidden", "this boot has ended or was superseded by a newer one");
@@ -289,6 +286,18 @@ function authenticateInitrd(deps: NodeRouteDeps, request: Request): InitrdCaller
 function requireInitrdPhase(report: PhaseReport): PhaseReport {
   if (["starting", "root", "failed"].includes(report.phase)) return report;
   throw new AppError("forbidden", `the phase ${report.phase} needs the boot token or the credential`);
+}
+
+/** Only a token or a credential shows that the node's own system has sent the request. */
+function plainTextRefusal(deps: NodeRouteDeps, node: ClusterNode, address: string, proof: Proof): AppError {
+  const message = `${address} sent a request without TLS`;
+  deps.refusals.record(node, {
+    step: "credential",
+    address,
+    message,
+    ...(proof !== "boot-id" && { lacks: "tls" }),
+  });
+  return new AppError("forbidden", "a node must use TLS");
 }
 
 function refusal(deps: NodeRouteDeps, request: Request, node: ClusterNode, what: string): AppError {

@@ -80,14 +80,12 @@ export class UpdateChannel {
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex): void {
-    const { directory, credentials, refusals } = this.#deps;
+    const { directory, refusals } = this.#deps;
     const ip = request.socket.remoteAddress ?? "";
     socket.on("error", () => undefined);
     const node = directory.byId(Number(/^\/node\/(\d+)\/updates$/.exec(request.url ?? "")?.[1]));
-    // An agent that uses TLS for its reports sends no credential here, because this request is plain text.
-    const bearer = request.headers.authorization?.replace(/^Bearer /, "");
-    if (node === undefined || (bearer !== undefined && credentials.prove(node, bearer) !== "credential")) {
-      refusals.warn({ ip }, "rejected a request for updates without a valid credential");
+    if (node === undefined) {
+      refusals.warn({ ip }, "rejected a request for updates of an unknown node");
       socket.end("HTTP/1.1 403 Forbidden\r\nconnection: close\r\ncontent-length: 0\r\n\r\n", () =>
         socket.destroy(),
       );

@@ -72,6 +72,7 @@ export class NodeReportUseCases {
   /** Records a phase. A node that waits for a mount or a check receives a pending reboot request, so that it can get corrected settings. */
   phase(node: ClusterNode, report: PhaseReport): RebootWhen | undefined {
     const { tracker, jobRules } = this.#deps;
+    this.#deps.access.noteWaiting(node, report.phase === "waiting");
     if (report.phase === "waiting") {
       tracker.waiting(node, report.message ?? "an unknown cause", report.unlimitedWait);
       return jobRules.of(node.id).rebooting === undefined ? undefined : "now";
@@ -168,8 +169,8 @@ export class NodeReportUseCases {
   }
 
   /** Returns the task that waits for a node. */
-  task(node: ClusterNode, isEncrypted: boolean, request: TaskRequest): AssignedTask | undefined {
-    return this.#deps.tasks.fetch(node, isEncrypted, request);
+  task(node: ClusterNode, request: TaskRequest): AssignedTask | undefined {
+    return this.#deps.tasks.fetch(node, request);
   }
 
   taskResult(node: ClusterNode, outcome: TaskOutcome): void {

@@ -28,7 +28,6 @@ import { MetricsUseCases } from "./metrics/metrics.ts";
 import { NodeLogUseCases } from "./node-logs.ts";
 import { NodeReportUseCases } from "./node-reports.ts";
 import { NodeUseCases } from "./nodes.ts";
-import { listPlainNodes } from "./plain-nodes.ts";
 import { NotificationUseCases } from "../notifications/use-cases.ts";
 import { problemFinder } from "./problem-finder.ts";
 import { ProblemList } from "./problems.ts";
@@ -107,7 +106,6 @@ export function createUseCases(deps: UseCaseDeps) {
     selection: new SelectionUseCases(deps, problems),
     diagnose,
     status,
-    plainNodes: { list: () => listPlainNodes(deps) },
     problems,
     rack: new RackUseCases(deps, problems),
     runningJobs: { on: (name: string) => listRunningJobs(deps, name) },

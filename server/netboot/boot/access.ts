@@ -35,22 +35,27 @@ const requests: Readonly<Record<Step, string>> = {
   credential: "sent the boot token",
 };
 
+const firstUnprivilegedPort = 1024;
+
 /** Decides which clients may boot as a node. A denial is recorded and changes nothing else. */
 export class BootAccess {
   readonly #deps: BootAccessDeps;
   /** The monotonic time of the last report from a system that is loading its successor with kexec, by node ID. */
   readonly #previousSystemMs = new Map<number, number>();
+  /** The time of the last report from a node that waits for a mount or a check, by node ID. */
+  readonly #waitingMs = new Map<number, number>();
 
   constructor(deps: BootAccessDeps) {
     this.#deps = deps;
   }
 
   /**
-   * Returns why the caller may not start a boot of the node, or undefined if it may. A node that is up cannot start a boot. This also
-   * applies just after a restart of the head, until the node has had time to send a report.
+   * Returns why the caller may not start a boot of the node, or undefined if it may. A node that is up or waits cannot start a boot.
+   * This also applies just after a restart of the head, until the node has had time to send a report.
    */
   denyBoot(node: ClusterNode, caller: Caller): DenialReason | undefined {
-    const isUp = this.#deps.stateOf(node).phase === "up" || this.previousSystemRuns(node);
+    const isWaiting = this.#deps.clock.nowMs() - (this.#waitingMs.get(node.id) ?? -Infinity) < lostAfterMs;
+    const isUp = this.#deps.stateOf(node).phase === "up" || isWaiting || this.previousSystemRuns(node);
     const reason = this.#denyAddress(node, caller) ?? (isUp ? "running" : undefined);
     if (reason !== undefined) this.#record(node, caller, "script", reason);
     return reason;
@@ -70,20 +75,24 @@ export class BootAccess {
   requireSilence(node: ClusterNode, caller: Caller, step: Step): void {
     const { phase, lastHeartbeatMs = -Infinity } = this.#deps.stateOf(node);
     const isReporting = phase === "up" && this.#deps.clock.nowMs() - lastHeartbeatMs < lostAfterMs;
-    // The kernel that kexec starts may send its token at once. That is safe, because the token came with the overlay.
-    if (isReporting || (step === "overlay" && this.previousSystemRuns(node)))
-      throw this.#error(node, caller, step, "running");
+    if (isReporting) throw this.#error(node, caller, step, "running");
   }
 
-  /** Rejects a request in plain text if there is a `refusal`, which gives the reason. @throws AppError "forbidden" */
-  refusePlain(node: ClusterNode, { address }: Caller, step: Step, refusal: string | undefined): void {
-    if (refusal === undefined) return;
-    this.#deps.refuse(node, {
-      step,
-      address,
-      message: `${address} sent a request without TLS, but ${refusal}`,
-    });
-    throw new AppError("forbidden", "this node must use TLS");
+  /**
+   * Rejects a request that any user of the node could have sent. A NAT gateway chooses its own ports, so it is exempt.
+   * @throws AppError "forbidden" unless the source port is one that only root can bind
+   */
+  requirePrivilege(node: ClusterNode, address: string, port: number): void {
+    if (port < firstUnprivilegedPort || this.isNat(address)) return;
+    const message = `${address} requested the node's secrets from an unprivileged port`;
+    this.#deps.refuse(node, { step: "credential", address, message, lacks: "privilege" });
+    throw new AppError("forbidden", `this request must come from a port below ${firstUnprivilegedPort}`);
+  }
+
+  /** Records whether the node's latest phase report was that it waits. Users can log in meanwhile, so it is protected as if it were up. */
+  noteWaiting({ id }: ClusterNode, isWaiting: boolean): void {
+    if (isWaiting) this.#waitingMs.set(id, this.#deps.clock.nowMs());
+    else this.#waitingMs.delete(id);
   }
 
   /** Records that a system still runs on the node, although its next boot has started. The node is protected as if it were up. */

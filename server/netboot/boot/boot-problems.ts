@@ -15,12 +15,12 @@ import {
 import type { BootProblem } from "../../state/model/explanation.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import { imageNameOf, parseReference } from "../../state/model/image-reference.ts";
-import type { ImageVersion } from "../../state/model/image.ts";
+import { hasTlsInitrd, type ImageVersion, referenceOf } from "../../state/model/image.ts";
 import { buildCommand } from "./architecture-problem.ts";
 import { type BootPlan, lacking } from "./boot-plan.ts";
 import { rootFormOf } from "./root-arguments.ts";
 
-/** Returns a problem for each file of the plan's image that is missing or unreadable on the head. */
+/** Returns what keeps the plan's image from booting, such as files that are missing or unreadable on the head. */
 export function imageProblems(plan: BootPlan): BootProblem[] {
   const problems: BootProblem[] = [];
   const { image, reference } = plan;
@@ -35,6 +35,8 @@ export function imageProblems(plan: BootPlan): BootProblem[] {
       },
     ];
   }
+  const tooOld = tlsProblem(image);
+  if (tooOld !== undefined) return [tooOld];
   const rebuild = rebuildCommand(image);
   for (const step of ["kernel", "initrd"] as const) {
     const problem = unreadable(image[step]);
@@ -51,6 +53,15 @@ export function imageProblems(plan: BootPlan): BootProblem[] {
       hint: rebuild,
     });
   return problems;
+}
+
+/** Returns a problem if the version's initrd cannot fetch a node's secrets. The head does not boot such a version. */
+export function tlsProblem(image: ImageVersion): (BootProblem & { hint: string }) | undefined {
+  if (hasTlsInitrd(image)) return undefined;
+  const message = `image ${referenceOf(image)} is too old to boot, because its initrd has no TLS`;
+  const hint =
+    image.source === undefined ? rebuildCommand(image) : `provision import-image ${image.name} ${image.root}`;
+  return { stops: "script", message, hint };
 }
 
 /** The Debian package of each loader file for amd64. The others come from the arm64 image, or the head builds them. */

@@ -5,7 +5,7 @@ import type { Record as RecordEvent } from "../../state/model/boot-event.ts";
 import { type BootIdentity, identityOf, nodeOfIdentity, subjectOf } from "../../state/model/boot-identity.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { ImageArchitecture } from "../../state/model/image-architecture.ts";
-import { hasTlsInitrd, type ImageVersion } from "../../state/model/image.ts";
+import type { ImageVersion } from "../../state/model/image.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { OneTimeOrder } from "../../state/model/one-time-boot.ts";
 import type { SmallInitrd } from "../../state/model/small-initrd.ts";
@@ -13,11 +13,11 @@ import { bootsLocally } from "../../state/model/settings/local-boot.ts";
 import { type BootAccess, type Caller, type DenialReason, denialText } from "./access.ts";
 import { architectureProblem, architectureOfFirmware } from "./architecture-problem.ts";
 import { type BootPlan, lacking } from "./boot-plan.ts";
+import { tlsProblem } from "./boot-problems.ts";
 import { type ScriptClient, ipxeClient, type ScriptResponse } from "./boot-script.ts";
 import { type BootFile, cachedBootUrls, type IpFamily } from "./boot-urls.ts";
 import { scriptArguments } from "./command-line.ts";
 import type { Credentials } from "./credentials.ts";
-import type { Exchanges } from "./exchanges.ts";
 import type { NodeInitrds } from "./node-initrds.ts";
 import type { BootPlans } from "./boot-plans.ts";
 import type { BootQueue } from "./boot-queue.ts";
@@ -44,7 +44,6 @@ export type BootScriptsDeps = ScriptRendererDeps & {
   onBoot?: (image: ImageVersion) => void;
   credentials: Credentials;
   access: BootAccess;
-  exchanges: Pick<Exchanges, "imageRefusal" | "hasUsedTls">;
   record: RecordEvent;
   clock: Clock;
   caches: { hasSmallInitrd: (node: ClusterNode, image: ImageVersion, small: SmallInitrd) => boolean };
@@ -95,8 +94,8 @@ export class BootScripts {
     if (image === undefined) return this.#noImageScript(machine, node, plan, client);
     const mismatch = architectureProblem(node, plan, firmware);
     if (mismatch !== undefined) return this.#wrongArchitectureScript(machine, node, mismatch.message, client);
-    const tlsReason = this.#deps.exchanges.imageRefusal(node, image);
-    if (tlsReason !== undefined) return this.#tlsRequiredScript(claimed, node, tlsReason, client);
+    const tooOld = tlsProblem(image);
+    if (tooOld !== undefined) return this.#oldImageScript(claimed, node, tooOld.message, client);
 
     const queuedScript = this.#takeSlotOrQueue(machine, node, client);
     if (queuedScript !== undefined) return queuedScript;
@@ -121,10 +120,8 @@ export class BootScripts {
       const reason = `image ${image.name} is built for ${image.architecture}, but the node runs ${architecture}`;
       return { kind: "refused", reason };
     }
-    // An image without TLS gets its overlay in plain text, in exchange for the credential. An agent that has used TLS
-    // does not send its credential in plain text.
-    if (!hasTlsInitrd(image) && this.#deps.exchanges.hasUsedTls(node))
-      return { kind: "refused", reason: `image ${image.name}@${image.version} was built without TLS` };
+    const tooOld = tlsProblem(image);
+    if (tooOld !== undefined) return { kind: "refused", reason: tooOld.message };
     if (bootQueue.request(node).kind === "wait") return { kind: "queued" };
     const machine = identityOf(mac, node);
     const bootId = this.#issueBootId(node, machine.mac, image);
@@ -256,15 +253,8 @@ export class BootScripts {
     return text;
   }
 
-  /** The client gets a fixed text. Only the event has the `details`. */
-  #tlsRequiredScript(
-    machine: BootIdentity,
-    node: ClusterNode,
-    details: string,
-    client: ScriptClient,
-  ): string {
-    this.#recordRefused(machine.mac, node, details);
-    const reason = "this node must use TLS, but its image was built without it";
+  #oldImageScript(machine: BootIdentity, node: ClusterNode, reason: string, client: ScriptClient): string {
+    this.#recordRefused(machine.mac, node, reason);
     return this.#renderer.render({ kind: "denied", machine, reason, seconds: 10 }, client);
   }
 

@@ -3,8 +3,8 @@ import { AddressBook } from "./address-book.ts";
 import { BootPlans, type BootPlansDeps } from "./boot-plans.ts";
 import { BootQueue, type BootQueueDeps } from "./boot-queue.ts";
 import { BootScripts, type BootScriptsDeps } from "./boot-scripts.ts";
+import { BootedNodes } from "./booted-nodes.ts";
 import { Credentials } from "./credentials.ts";
-import { Exchanges, type ExchangesDeps } from "./exchanges.ts";
 import { OneTimeBoots, type OneTimeBootsDeps } from "./one-time-boots.ts";
 import type { Config } from "../../state/config/config.ts";
 import { systemClock as clock } from "../../base/lib/clock.ts";
@@ -20,7 +20,7 @@ import type { AccessRefusal } from "../../state/model/boot-event.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import type { RunningNodes } from "../../state/model/running-nodes.ts";
 
-type Deps = Required<Pick<ExchangesDeps, "otherRefusal">> & {
+type Deps = {
   config: Config;
   database: Database;
   nodeTables: NodeTables;
@@ -58,13 +58,7 @@ export function createBootAccess(deps: Deps) {
     refuse: refusals.record,
     clock,
   });
-  const exchanges = new Exchanges({
-    directory,
-    nodeTables,
-    requireTls: config.requireTls,
-    otherRefusal: deps.otherRefusal,
-  });
-  return { credentials, addresses, access, exchanges };
+  return { credentials, addresses, access, bootedNodes: new BootedNodes(nodeTables) };
 }
 
 /** These decide what a node boots and when, and give it its script. */
@@ -114,7 +108,6 @@ export function createBooting(deps: BootingDeps): Booting {
     oneTimeBoots,
     templates: deps.templates,
     credentials: deps.credentials,
-    exchanges: deps.exchanges,
     initrds: deps.initrds,
     serialReports: deps.serialReports,
     unknownMachines: deps.unknownMachines,

@@ -19,6 +19,8 @@ export type SecretStore = {
  */
 export type Proof = "boot-id" | "boot-token" | "spent-token" | "credential" | "nothing";
 
+type BootState = "current" | "spent" | "unknown";
+
 /** New boot IDs are collected for this long and then written in one batch. */
 const saveAfterMs = 200;
 
@@ -32,6 +34,8 @@ export class Credentials {
   readonly #writer: DelayedWriter<number>;
   readonly #secrets = new Map<number, NodeSecret>();
   readonly #spending = new Map<number, Promise<void>>();
+  /** The timestamp of the latest boot ID that a loader has received, by node ID. */
+  readonly #issued = new Map<number, number>();
   #headKey = "";
 
   constructor(store: SecretStore, log: Log = silentLog) {
@@ -60,32 +64,25 @@ export class Credentials {
   }
 
   /**
-   * Starts a boot and returns its ID, which is newer than all earlier IDs even if the clock was set back. The agent of the previous
-   * boot can still authenticate, until the agent of the new boot has logged in.
+   * Returns the ID for a new boot, which is newer than all earlier IDs even if the clock was set back. Any user of the node can pose as
+   * its loader, so the token of the previous boot stays valid until `tokenOf`, and its credential until the new agent has logged in.
    */
   beginBoot(node: ClusterNode, nowMs: number): string {
-    const last = bootIdTimestamp(this.#secrets.get(node.id)?.bootNonce ?? "");
-    const bootId = createBootId(this.#headKey, node.id, {
-      sequence: Math.max(nowMs, last + 1),
-      random: randomBytes(4).toString("hex"),
-    });
-    this.#setNewest(node, bootId);
-    return bootId;
+    const stored = bootIdTimestamp(this.#secrets.get(node.id)?.bootNonce ?? "");
+    const sequence = Math.max(nowMs, stored + 1, (this.#issued.get(node.id) ?? -1) + 1);
+    this.#issued.set(node.id, sequence);
+    return createBootId(this.#headKey, node.id, { sequence, random: randomBytes(4).toString("hex") });
   }
 
   /** Returns the state of a boot ID. `spent`: its boot token has been used. `unknown`: the ID is invalid, or a newer boot has started. */
-  stateOfBoot(node: ClusterNode, bootId: string): "current" | "spent" | "unknown" {
-    const secret = this.#secrets.get(node.id);
-    if (secret !== undefined && equal(secret.bootNonce, bootId))
-      return secret.spentOn === undefined ? "current" : "spent";
-    if (bootIdTimestamp(bootId) <= bootIdTimestamp(secret?.bootNonce ?? "")) return "unknown";
-    if (!isGenuine(this.#headKey, node.id, bootId)) return "unknown";
-    // The head issued this ID but crashed before saving it.
-    this.#setNewest(node, bootId);
-    return "current";
+  stateOfBoot(node: ClusterNode, bootId: string): BootState {
+    const isSuperseded = bootIdTimestamp(bootId) < (this.#issued.get(node.id) ?? -1);
+    return isSuperseded ? "unknown" : this.#stateOfToken(node, bootId);
   }
 
+  /** Returns the token of a boot. From then on, the tokens of earlier boots are invalid. */
   tokenOf(node: ClusterNode, bootId: string): string {
+    this.#adopt(node, bootId);
     return bootToken(this.#headKey, node.id, bootId);
   }
 
@@ -93,7 +90,9 @@ export class Credentials {
     if (bootIdTimestamp(bearer) >= 0 && this.stateOfBoot(node, bearer) === "current") return "boot-id";
     const bootId = readToken(this.#headKey, node.id, bearer);
     if (bootId !== undefined) {
-      const state = this.stateOfBoot(node, bootId);
+      // The head may have issued the token, and crashed before saving its boot ID.
+      this.#adopt(node, bootId);
+      const state = this.#stateOfToken(node, bootId);
       return state === "unknown" ? "nothing" : state === "spent" ? "spent-token" : "boot-token";
     }
     const digest = createHash("sha256").update(bearer).digest("hex");
@@ -111,12 +110,9 @@ export class Credentials {
     return keyedDigest(this.#headKey, `storage ${machineId}`);
   }
 
-  /**
-   * Returns the token that authenticates a node's journal uploads. It permits nothing else, and is the same for every boot. Uploads over TLS
-   * have their own token, because the other one may have been captured.
-   */
-  logToken({ id, machineId }: ClusterNode, overTls = false): string {
-    return keyedDigest(this.#headKey, `${overTls ? "tls-logs" : "logs"} ${id} ${machineId}`);
+  /** Returns the token that authenticates a node's journal uploads. It permits nothing else, and is the same for every boot. */
+  logToken({ id, machineId }: ClusterNode): string {
+    return keyedDigest(this.#headKey, `tls-logs ${id} ${machineId}`);
   }
 
   /** Returns the secret that is sealed in a TPM's challenge. `subject` names the boot and the TPM. */
@@ -154,8 +150,18 @@ export class Credentials {
     return this.#writer.stop();
   }
 
-  #setNewest(node: ClusterNode, bootNonce: string): void {
-    const credentialDigest = this.#secrets.get(node.id)?.credentialDigest;
+  #stateOfToken(node: ClusterNode, bootId: string): BootState {
+    const secret = this.#secrets.get(node.id);
+    if (secret !== undefined && equal(secret.bootNonce, bootId))
+      return secret.spentOn === undefined ? "current" : "spent";
+    const isNewer = bootIdTimestamp(bootId) > bootIdTimestamp(secret?.bootNonce ?? "");
+    return isNewer && isGenuine(this.#headKey, node.id, bootId) ? "current" : "unknown";
+  }
+
+  /** Makes a genuine boot the one whose token counts, unless a newer boot has its token already. */
+  #adopt(node: ClusterNode, bootNonce: string): void {
+    const { bootNonce: former = "", credentialDigest } = this.#secrets.get(node.id) ?? {};
+    if (bootIdTimestamp(bootNonce) <= bootIdTimestamp(former)) return;
     const kept = credentialDigest === undefined ? {} : { credentialDigest };
     this.#secrets.set(node.id, { nodeId: node.id, bootNonce, ...kept });
     this.#writer.changed(node.id);

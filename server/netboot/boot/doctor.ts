@@ -3,10 +3,20 @@ import { join } from "node:path";
 import { parseDocument } from "yaml";
 import { orUndefined } from "../../base/lib/errors.ts";
 import type { Config } from "../../state/config/config.ts";
-import { type Check, warn } from "../../state/model/check.ts";
+import { type Check, fail, warn } from "../../state/model/check.ts";
 import { defaultLoaderDirectory, ipxeStartScript, loaderImage } from "../../state/model/arch.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
+import type { ImageResponse } from "../../state/model/responses/images.ts";
+import { tlsProblem } from "./boot-problems.ts";
 import { currentImages, loaderDirectories } from "./loader-directories.ts";
+
+/** Names the repair of each image version that is too old to boot, if the configuration, a group or a node refers to it. */
+export function oldImageChecks({ images = [] }: { images?: readonly ImageResponse[] }): Check[] {
+  return images
+    .filter(({ users }) => users.site || users.groups.length > 0 || users.nodes.length > 0)
+    .flatMap((image) => tlsProblem(image) ?? [])
+    .map(({ message, hint }) => fail("old image", message, hint));
+}
 
 /** Warns if UEFI machines get an iPXE that cannot retry. An administrator who has chosen another iPXE gets no warning. */
 export function ipxeAgeChecks(

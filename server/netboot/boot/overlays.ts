@@ -1,11 +1,11 @@
 import { AppError } from "../../base/lib/errors.ts";
 import type { Rope } from "../../base/lib/rope.ts";
-import { hasTlsInitrd, type ImageVersion } from "../../state/model/image.ts";
+import type { ImageVersion } from "../../state/model/image.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { BootAccess } from "./access.ts";
 import type { AddressBook } from "./address-book.ts";
+import type { BootedNodes } from "./booted-nodes.ts";
 import type { Credentials } from "./credentials.ts";
-import type { Exchanges } from "./exchanges.ts";
 import type { NodeInitrds } from "./node-initrds.ts";
 
 /** A request of a node's initrd, which names its boot by the public boot ID. */
@@ -15,7 +15,7 @@ export type OverlaysDeps = {
   credentials: Credentials;
   access: BootAccess;
   addresses: AddressBook;
-  exchanges: Exchanges;
+  bootedNodes: BootedNodes;
   initrds: Pick<NodeInitrds, "starts">;
   /** Returns the image version in the node's latest boot script. */
   scriptedImage: (node: ClusterNode) => ImageVersion | undefined;
@@ -24,7 +24,7 @@ export type OverlaysDeps = {
     caller: InitrdCaller,
     image: ImageVersion | undefined,
   ) => Rope | Promise<Rope>;
-  /** Builds the part with the boot token. For an image version without TLS, that is the whole overlay. */
+  /** Builds the part with the boot token. */
   secretArchive: (node: ClusterNode, token: string, image: ImageVersion | undefined) => Promise<Rope>;
   /** Checks the machine's proof of identity, which is untrusted input. Throws an AppError to refuse the machine. */
   identify?: (node: ClusterNode, claim: InitrdCaller & { identity: unknown }) => Promise<void>;
@@ -39,26 +39,17 @@ export class Overlays {
   }
 
   /**
-   * Returns what the loader passes to the kernel: the public part, or the whole overlay if the image version has no TLS. A running node
-   * gets a whole overlay only with its credential (`bearer`), which its agent sends when it loads the next kernel.
-   * @throws AppError "forbidden" if the boot token has been used, the node is still sending reports, or it may not use plain text
+   * Returns the public part, which the loader passes to the kernel. In a fast reboot, the running agent is the loader.
+   * @throws AppError "forbidden" if the boot token has been used, or the node is still sending reports
    */
-  async forLoader(node: ClusterNode, caller: InitrdCaller & { bearer?: string | undefined }): Promise<Rope> {
-    const { credentials, access, addresses, exchanges, scriptedImage } = this.#deps;
-    const { bootId, address, bearer } = caller;
-    const image = scriptedImage(node);
-    const isSplit = hasTlsInitrd(image);
-    if (!isSplit) access.refusePlain(node, { address }, "overlay", exchanges.plainTextRefusal(node));
-    const isKexec =
-      (isSplit && access.previousSystemRuns(node)) ||
-      (bearer !== undefined && credentials.prove(node, bearer) === "credential");
-    if (!isKexec) access.requireSilence(node, { address }, "overlay");
-    this.#requireUnused(node, bootId);
+  async forLoader(node: ClusterNode, caller: InitrdCaller): Promise<Rope> {
+    const { access, addresses, scriptedImage } = this.#deps;
+    const isKexec = access.previousSystemRuns(node);
+    if (!isKexec) access.requireSilence(node, caller, "overlay");
+    this.#requireUnused(node, caller.bootId);
     if (!isKexec) addresses.beginBoot(node);
     this.#deps.initrds.starts(node);
-    return isSplit
-      ? await this.#deps.publicArchive(node, { bootId, address }, image)
-      : await this.#deps.secretArchive(node, credentials.tokenOf(node, bootId), image);
+    return await this.#deps.publicArchive(node, caller, scriptedImage(node));
   }
 
   /**
@@ -66,18 +57,15 @@ export class Overlays {
    * @throws AppError "unavailable" if the initrd should repeat its request, and "forbidden" if it will never succeed
    */
   async forInitrd(node: ClusterNode, claim: InitrdCaller & { identity: unknown }): Promise<Rope> {
-    const { credentials, access, exchanges, scriptedImage, identify } = this.#deps;
+    const { credentials, access, bootedNodes, scriptedImage, identify } = this.#deps;
     // A user of the previous system could pose as the initrd, so the head waits until that system has stopped reporting.
     // After kexec, the real initrd can arrive before that time has passed.
     if (access.previousSystemRuns(node))
       throw new AppError("unavailable", "the node's previous system has sent a report in the last seconds");
-    const image = scriptedImage(node);
-    if (!hasTlsInitrd(image))
-      throw new AppError("forbidden", "this boot was started with an image version without TLS");
     await identify?.(node, claim);
-    await exchanges.recordTls(node);
+    await bootedNodes.add(node);
     this.#requireUnused(node, claim.bootId);
-    return await this.#deps.secretArchive(node, credentials.tokenOf(node, claim.bootId), image);
+    return await this.#deps.secretArchive(node, credentials.tokenOf(node, claim.bootId), scriptedImage(node));
   }
 
   #requireUnused(node: ClusterNode, bootId: string): void {

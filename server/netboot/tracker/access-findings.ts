@@ -32,9 +32,15 @@ export function accessFacts(
     ({ atMs, message }) =>
       `the head refused a request ${formatRoundedDuration(Math.max(0, nowMs - atMs))} ago: ${message}`,
   );
-  const advice =
-    phase === "up"
-      ? `unless ${subject} was just reset, find out which machine or user sent the request from ${last.address}`
-      : `if ${last.address} is ${subject}, correct its address in the inventory or on the DHCP server; if it is a NAT gateway, add it to boot.natAddresses`;
-  return { findings, tryNext: [advice] };
+  return { findings, tryNext: [adviceOn(last, subject, phase)] };
+}
+
+function adviceOn({ address, lacks }: AccessRefusalEvent, subject: string, phase: Phase): string {
+  const nat = "if it is a NAT gateway, add it to boot.natAddresses";
+  if (lacks === "tls") return `reboot ${subject} with an image that has TLS, from its console or by its BMC`;
+  if (lacks === "privilege")
+    return `only root gets a node's secrets, so find out which user sent the request from ${address}; ${nat}`;
+  return phase === "up"
+    ? `unless ${subject} was just reset, find out which machine or user sent the request from ${address}`
+    : `if ${address} is ${subject}, correct its address in the inventory or on the DHCP server; ${nat}`;
 }

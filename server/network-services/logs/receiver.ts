@@ -1,4 +1,3 @@
-import { once } from "node:events";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Counters } from "../../base/lib/counters.ts";
@@ -12,8 +11,7 @@ import { parseJournalLine, type ReceivedEntry } from "./journal-json.ts";
 import type { JournalStore } from "./store.ts";
 
 /*
- * The protocol has lines of text on one TCP connection; templates/node/send-journal.hbs is the client. It starts TLS
- * first, unless the node's image version has none.
+ * The protocol has lines of text on one TCP connection; templates/node/send-journal.hbs is the client. It starts TLS first.
  *
  *     node   provision-journal 1 NODE-ID TOKEN BOOT-ID
  *     head   ok [CURSOR]                 the last stored entry of this boot; or "denied"
@@ -26,15 +24,13 @@ export type JournalReceiverDeps = {
   store: JournalStore;
   /** Starts TLS as the server. */
   acceptTls: (socket: Socket) => Socket;
-  /** Returns the node if both the token and the source address are its own, and it uses TLS where it must. */
-  authenticate: (nodeId: number, token: string, address: Ip, overTls: boolean) => ClusterNode | undefined;
+  /** Returns the node if both the token and the source address are its own. */
+  authenticate: (nodeId: number, token: string, address: Ip) => ClusterNode | undefined;
   exists: (node: ClusterNode) => boolean;
   log: Log;
 };
 
 const greeting = /^provision-journal 1 (\d{1,15}) ([0-9a-f]{64}) ([0-9a-f]{32})$/;
-/** The first byte of a TLS connection: the record type `handshake` (RFC 8446 section 5.1). */
-const tlsHandshake = 22;
 const greetingMs = 10_000;
 const maxGreetingBytes = 256;
 const keepAliveMs = 10_000;
@@ -92,26 +88,15 @@ export class JournalReceiver {
     return this.#counters.all();
   }
 
-  /** Starts TLS if the client does, and reads the client's first line. */
-  async #open(
-    plain: Socket,
-  ): Promise<{ socket: Socket; chunks: AsyncIterator<Buffer>; line: string; rest: Buffer }> {
-    await once(plain, "readable");
-    const first = plain.read() as Buffer | null;
-    if (first !== null) plain.unshift(first);
-    const socket = first?.[0] === tlsHandshake ? this.#deps.acceptTls(plain) : plain;
-    const chunks = socket.iterator({ destroyOnReturn: false }) as AsyncIterator<Buffer>;
-    return { socket, chunks, ...(await readGreeting(chunks)) };
-  }
-
   async #serve(plain: Socket, client: Ip): Promise<void> {
     const deadline = setTimeout(() => plain.destroy(), greetingMs);
     plain.once("close", () => clearTimeout(deadline));
-    const { socket, chunks, line, rest } = await this.#open(plain);
+    const socket = this.#deps.acceptTls(plain);
+    const chunks = socket.iterator({ destroyOnReturn: false }) as AsyncIterator<Buffer>;
+    const { line, rest } = await readGreeting(chunks);
     clearTimeout(deadline);
     const [, id, token = "", boot = ""] = greeting.exec(line) ?? [];
-    const node =
-      id === undefined ? undefined : this.#deps.authenticate(Number(id), token, client, socket !== plain);
+    const node = id === undefined ? undefined : this.#deps.authenticate(Number(id), token, client);
     if (node === undefined) {
       this.#counters.add("denied");
       socket.write("denied\n");

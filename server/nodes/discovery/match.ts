@@ -16,7 +16,7 @@ export type MatchFacts = {
   serialReports: Pick<SerialReports, "of">;
   switches: Pick<Switches, "plannedPort" | "lastSeen" | "unplacedReason">;
   identities: { rulesOf: (node: ClusterNode) => { enrolment: unknown } };
-  exchanges: { hasUsedTls: (node: ClusterNode) => boolean };
+  bootedNodes: { has: (node: ClusterNode) => boolean };
 };
 
 /** A rule that points from an unknown machine to a node. `rule` is `serial number X` or `switch port Y`. */
@@ -131,7 +131,7 @@ function portClaims(
 
 function kindOf(
   { machine, node, isSerial }: Claim,
-  { tracker, serialReports, exchanges }: MatchFacts,
+  { tracker, serialReports, bootedNodes }: MatchFacts,
 ): Match["kind"] {
   const isSameBoard = (uuid: DiscoveredMachine["uuid"]): boolean =>
     uuid !== undefined && machine.uuid !== undefined && isSameUuid(uuid, machine.uuid);
@@ -142,7 +142,7 @@ function kindOf(
   const serial = serialReports.of(machine.mac)?.serial ?? node.serial;
   // A machine that DHCP has not recognized has neither the node's UUID nor its client identifiers.
   if ((node.uuid ?? node.clientIds) !== undefined || (node.serial ?? serial) !== serial) return "replacement";
-  return tracker.stateOf(node).phase === "new" && !exchanges.hasUsedTls(node) ? "first" : "again";
+  return tracker.stateOf(node).phase === "new" && !bootedNodes.has(node) ? "first" : "again";
 }
 
 function refusalOf(

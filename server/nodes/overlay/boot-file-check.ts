@@ -1,12 +1,6 @@
 import { architectureProblem } from "../../netboot/boot/architecture-problem.ts";
 import type { BootPlan } from "../../netboot/boot/boot-plan.ts";
-import type { Exchanges } from "../../netboot/boot/exchanges.ts";
-import {
-  imageProblems,
-  loaderProblems,
-  loaderFilesOf,
-  rebuildCommand,
-} from "../../netboot/boot/boot-problems.ts";
+import { imageProblems, loaderProblems, loaderFilesOf } from "../../netboot/boot/boot-problems.ts";
 import { loaderDirectories } from "../../netboot/boot/loader-directories.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { Config } from "../../state/config/config.ts";
@@ -23,7 +17,6 @@ export type FileCheckDeps = {
   directory: Directory;
   catalog: ImageCatalog;
   tracker: Tracker;
-  exchanges: Exchanges;
 };
 
 /** The firmware types that a machine may have before it has sent a request. */
@@ -43,12 +36,9 @@ export class BootFileCheck {
   }
 
   #ofImage(node: ClusterNode, plan: BootPlan): BootProblem[] {
-    const { tracker, exchanges, catalog } = this.#deps;
+    const { tracker, catalog } = this.#deps;
     const { image, reference, root, architecture } = plan;
     const mismatch = architectureProblem(node, plan, tracker.bootFactsOf(node).firmware);
-    const refusal = image && mismatch === undefined ? exchanges.imageRefusal(node, image) : undefined;
-    if (image !== undefined && refusal !== undefined)
-      return [{ stops: "script", message: refusal, hint: rebuildCommand(image) }];
     const key = `image ${reference} ${image?.root} ${root} ${architecture} ${mismatch === undefined}`;
     const ofFiles = this.#once(key, () => {
       // The damaged version of another architecture does not concern this machine.

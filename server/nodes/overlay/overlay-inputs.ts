@@ -2,7 +2,6 @@ import type { Config } from "../../state/config/config.ts";
 import { headName } from "../../state/config/head-name.ts";
 import { ntpServersOf, resolverOf } from "../../netboot/dhcp/option-settings.ts";
 import type { Directory } from "../../state/model/directory.ts";
-import { hasTlsInitrd } from "../../state/model/image.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
 import { networkOf } from "../../state/model/network.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
@@ -105,10 +104,9 @@ export class OverlayInputs {
       (system.networkRenderer !== "networkd" || system.timeService === "chrony");
     const isHead = servers.ntp && ntpServers.length === 1 && ntpServers[0] === address;
     const ownTemplates = this.siteTemplates(directory);
-    const overTls = hasTlsInitrd(own.image);
     return {
       ...own,
-      ...(overTls && { tls: { bootId, authority: this.#deps.authority() } }),
+      tls: { bootId, authority: this.#deps.authority() },
       node,
       settings,
       storage: storageConfig(settings, storage),
@@ -127,9 +125,7 @@ export class OverlayInputs {
       ...resolverOf(node, this.#deps.config, directory),
       headServers: {
         ...(servers.ntp || needsNtpServers ? { time: { servers: ntpServers, isHead } } : {}),
-        ...(servers.logs
-          ? { logs: { address, port: ports.logs, nodeId: node.id, token: logToken, overTls } }
-          : {}),
+        ...(servers.logs ? { logs: { address, port: ports.logs, nodeId: node.id, token: logToken } } : {}),
       },
       ...(ownTemplates && { ownTemplates }),
     };

@@ -72,16 +72,12 @@ export class NodeTasks {
     return this.#queues.has(nodeId);
   }
 
-  /** Returns the task for a node that asks for it. A task with a secret fails unless the request `isEncrypted`. */
-  fetch({ id: nodeId }: ClusterNode, isEncrypted: boolean, { kinds }: TaskRequest): AssignedTask | undefined {
+  /** Returns the task for a node that asks for it. */
+  fetch({ id: nodeId }: ClusterNode, { kinds }: TaskRequest): AssignedTask | undefined {
     const entry = this.#queues.get(nodeId)?.[0];
     if (entry === undefined) return undefined;
     if (!kinds.includes(entry.task.kind)) {
       entry.finish({ error: "its agent does not know this task; reboot the node" });
-      return undefined;
-    }
-    if (entry.task.kind === "bmc" && !isEncrypted) {
-      entry.finish({ error: "the node does not use TLS; rebuild its image and reboot it" });
       return undefined;
     }
     if (!entry.isFetched) {

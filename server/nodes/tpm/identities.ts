@@ -75,11 +75,6 @@ export class Identities {
     return { settings, enrolment: this.#enrolments.get(node.machineId) };
   }
 
-  /** Returns true if the node's secrets may go only to a machine that has proved its TPM. */
-  needsTpm(node: ClusterNode): boolean {
-    return needsTpm(this.rulesOf(node));
-  }
-
   of(node: ClusterNode): IdentityResponse {
     const rules = this.rulesOf(node);
     const fingerprint = expectedTpm(rules);
@@ -215,7 +210,7 @@ export class Identities {
 
   /** A node that does not need its TPM goes on to boot by its address, so nothing is recorded for it. */
   #unusable(node: ClusterNode, request: BootRequest, refusal: IdentityRefusal): AppError {
-    return this.needsTpm(node)
+    return needsTpm(this.rulesOf(node))
       ? this.#refuse(node, request, refusal, "invalid")
       : errorOf("invalid", refusal);
   }

@@ -9,6 +9,7 @@ import { configSchema } from "./schema.ts";
 /** Top-level keys that no longer exist, each with what applies instead. */
 const removedKeys: Readonly<Record<string, string>> = {
   liveUpdates: "running nodes always get changed files",
+  requireTls: "nodes always use TLS",
 };
 
 /** Gives the YAML reader the types of former keys whose values still count, so that a name such as 007 stays text. */

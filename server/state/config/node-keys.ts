@@ -90,10 +90,6 @@ export const nodeKeys = {
     "The locale that the head sends to all nodes, and the default of the setting `locale`: `head` for that of this machine, or a name such as en_US.UTF-8. If unset, nodes have only the locales of their image. `provision init` writes `head`.",
     "head",
   ),
-  requireTls: toggle(
-    false,
-    "Whether all nodes must use TLS for their secrets, reports and logs. If true, image versions and running agents from releases without TLS are refused. `provision doctor` lists the nodes that have them. `provision init` writes true.",
-  ),
   smallInitrds: optional(
     flag,
     "Whether a node that has booted before gets an initrd with only its own drivers, firmware and microcode. After a change of hardware, the node then reboots once more by itself. If unset or false, every boot gets the whole initrd. `provision init` writes true.",

@@ -13,7 +13,7 @@ const plainKeys = [
   ...(["networkServices", "unknownMachines", "image", "imageStore", "stateDirectory", "socket"] as const),
   ...(["sharedDirectory", "slurmDirectory", "exports", "loader", "loaderDirectory"] as const),
   ...(["raspberryPiDirectory", "authorizedKeys", "kernelArguments", "templates"] as const),
-  ...(["timezone", "locale", "requireTls"] as const),
+  ...(["timezone", "locale"] as const),
   ...(["management", "switches", "smallInitrds", "nicNumbering", "testCluster"] as const),
 ];
 
@@ -34,7 +34,6 @@ export type ConfigValues = Immutable<
 /** `init`, the lab and Vagrant start from these values. docs/test-clusters.md lists where a test cluster differs. */
 export const newHeadValues = {
   accounts: true,
-  requireTls: true,
   timezone: "head",
   locale: "head",
   networkServices: { dns: true, nat: true, ntp: true, logs: true },

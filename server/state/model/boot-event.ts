@@ -25,7 +25,10 @@ export type StorageChange = Pick<EventOf<"storage">, "change" | "message">;
 export type BondChange = EventOf<"bond">["change"];
 
 /** A request that was refused because its sender may not act as the node. `mac` is the MAC address in the request's path. */
-export type AccessRefusal = { step: EventOf<"refused">["step"]; message: string; address: string; mac?: Mac };
+export type AccessRefusal = Pick<EventOf<"refused">, "step" | "message" | "lacks"> & {
+  address: string;
+  mac?: Mac;
+};
 
 /** Records a boot event. Never throws or blocks. */
 export type Record = (event: BootEvent) => void;

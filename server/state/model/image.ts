@@ -44,7 +44,7 @@ export type UnreadableImage = ImagesResponse["unreadable"][number];
 /** The nodes, groups and head configuration that use an image or one of its versions. */
 export type ImageUsers = ImageResponse["users"];
 
-/** Returns true if the version's initrd fetches the node's secrets over TLS. Versions of earlier releases get them from the loader. */
-export function hasTlsInitrd(image: Pick<ImageVersion, "initrdFeatures"> | undefined): boolean {
-  return image?.initrdFeatures?.includes("tls") === true;
+/** Returns true if the version's initrd fetches the node's secrets over TLS. No other version boots. */
+export function hasTlsInitrd(image: Pick<ImageVersion, "initrdFeatures">): boolean {
+  return image.initrdFeatures?.includes("tls") === true;
 }

@@ -21,8 +21,6 @@ import { isRunning, run, signalProcess, waitForEnd } from "../../base/os/process
 import { findServerProgram } from "../../state/host/server-programs.ts";
 import { changeState, openState } from "./state.ts";
 import type { Accelerator } from "./qemu.ts";
-import { createImageCatalog } from "../../nodes/image/versions.ts";
-import { hasTlsInitrd } from "../../state/model/image.ts";
 
 /** The calls to the head's API that a lab needs. */
 export type LabHead = {
@@ -93,8 +91,6 @@ export async function prepareSite(paths: LabPaths, options: HeadSettings): Promi
     authorizedKeys: [readFileSync(`${paths.key}.pub`, "utf8").trim()],
     kernelArguments: [arm64Console, ...labKernelArguments(options.accelerator)],
     nfsBackend: "ganesha",
-    // The images of releases without TLS must still boot.
-    ...(createImageCatalog(options.imageStore).list().every(hasTlsInitrd) ? {} : { requireTls: false }),
     testCluster: {
       allowHosts: labServers(options.addresses.subnet),
       // A command such as `mail` reaches people through the host's files, although the lab has no route outside.

@@ -61,6 +61,8 @@ export type HttpRequest = {
    * A PEM certificate of the CA that verifies the head's certificate. If this field is present, the request uses TLS.
    */
   authority?: string;
+  /** If true, the request has a TLS connection of its own, from a privileged port. */
+  isFromInitrd?: boolean;
   /** How to return the response body. With `count`, the body is downloaded, but only its length is kept. */
   want: "text" | "bytes" | "count";
 };

@@ -169,7 +169,7 @@ function inventedStore(
     notes.push(`the kernel and initrd are dummy files of ${bytes} bytes in total`);
     imageStore = path.join(directory, "images");
     image = imageNameOf(image);
-    writeSyntheticImage(imageStore, image, bytes, { tls: true });
+    writeSyntheticImage(imageStore, image, bytes);
   }
   let loaderDirectory = config?.loaderDirectory ?? "/usr/lib/ipxe";
   const hasLoaders = (place: string): boolean =>

@@ -8,10 +8,9 @@ const version = "20260101-00000000";
 
 /**
  * Writes a dummy image whose kernel and initrd contain only zeros. Their total size is `bytes`, of which the kernel
- * gets a quarter. Unless `tls` is true, the manifest declares no TLS support, so the image looks like one from an
- * earlier release.
+ * gets a quarter.
  */
-export function writeSyntheticImage(store: string, name: string, bytes: number, { tls = false } = {}): void {
+export function writeSyntheticImage(store: string, name: string, bytes: number): void {
   const directory = path.join(store, name, version);
   mkdirSync(path.join(directory, "rootfs", "usr"), { recursive: true });
   const kernelBytes = Math.ceil(bytes / 4);
@@ -30,7 +29,7 @@ export function writeSyntheticImage(store: string, name: string, bytes: number, 
     bytes,
     node: { sha256: "0".repeat(64) },
     packages: {},
-    ...(tls && { initrdFeatures: ["tls"] }),
+    initrdFeatures: ["tls"],
   };
   writeFileSync(path.join(directory, "manifest.json"), JSON.stringify(manifest));
   symlinkSync(version, path.join(store, name, "current"));

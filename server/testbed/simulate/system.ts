@@ -6,11 +6,8 @@ import { BootFailure, http, type Machine, note, phase, type Walk, type WalkPhase
 import type { Loaded } from "./ipxe.ts";
 import { type ArchiveFile, readArchive } from "./overlay-archive.ts";
 
-/**
- * The values that the initrd reads from `/provision/boot.env` in the overlay. If `authority` (the CA certificate) is
- * present, the initrd uses TLS, and `token` is only the boot ID instead of the secret boot token.
- */
-export type BootEnvironment = { url: string; token: string; authority?: string };
+/** The values that the initrd reads from `/provision/boot.env`. `token` is the boot ID, and `authority` the CA certificate. */
+export type BootEnvironment = { url: string; token: string; authority: string };
 
 /**
  * Simulates the initrd and the agent. The machine obtains an address, reports the phases `starting`, `root` and `up`,
@@ -34,15 +31,11 @@ export function* runSystem(machine: Machine, loaded: Loaded): Walk {
 }
 
 /**
- * Reports that the root file system is mounted, and returns the boot token. With TLS, the head responds with the
+ * Reports that the root file system is mounted, and returns the boot token. The head responds with the
  * private part of the overlay, which contains the token.
  */
 function* reportRoot(initrd: BootEnvironment): Walk<string> {
   const report: PhaseReport = { phase: "root", message: "root mounted", uptimeSeconds: 12 };
-  if (initrd.authority === undefined) {
-    yield* post(initrd, "/phase", "root", report);
-    return initrd.token;
-  }
   const files = readArchive(yield* post(initrd, "/overlay", "root", { report }));
   yield* note(listing(files), "files in the private part of the overlay");
   const token = /"token": "([^"]+)"/.exec(
@@ -78,12 +71,12 @@ export function bootEnvironment(files: readonly ArchiveFile[]): BootEnvironment 
   const text = readArchiveFile(files, "/provision/boot.env");
   const value = (name: string): string | undefined =>
     new RegExp(`^${name}=['"]?([^'"\\s]+)['"]?$`, "m").exec(text)?.[1];
-  const [url, token] = [value("PROVISION_URL"), value("PROVISION_TOKEN")];
-  if (url === undefined || token === undefined) {
-    throw new BootFailure("the overlay has no /provision/boot.env with PROVISION_URL and PROVISION_TOKEN");
-  }
-  const authority = value("PROVISION_AUTHORITY");
-  return { url, token, ...(authority === undefined ? {} : { authority: readArchiveFile(files, authority) }) };
+  const [url, token, authority] = ["URL", "TOKEN", "AUTHORITY"].map((name) => value(`PROVISION_${name}`));
+  if (url === undefined || token === undefined || authority === undefined)
+    throw new BootFailure(
+      "the overlay has no /provision/boot.env with PROVISION_URL, PROVISION_TOKEN and PROVISION_AUTHORITY",
+    );
+  return { url, token, authority: readArchiveFile(files, authority) };
 }
 
 /** Sends a POST request to `path`, relative to the node's URL on the head, and returns the body of the response. */
@@ -94,6 +87,7 @@ function* post(
   content: PhaseReport | OverlayRequest | CredentialRequest | NodeReport,
 ): Walk<Uint8Array> {
   const url = base + path;
+  const isFromInitrd = step === "starting" || step === "root";
   yield* phase(step);
   const reply = yield* http({
     method: "POST",
@@ -102,11 +96,12 @@ function* post(
       Authorization: `Bearer ${token}`,
       "Content-Type": "application/json",
       // The initrd's shell scripts open a connection for each report, whereas the agent keeps its connection open.
-      Connection: step === "starting" || step === "root" ? "close" : "keep-alive",
+      Connection: isFromInitrd ? "close" : "keep-alive",
     },
     body: JSON.stringify(content),
     want: path === "/overlay" ? "bytes" : "text",
-    ...(authority === undefined ? {} : { authority }),
+    authority,
+    isFromInitrd,
   });
   if (reply.status >= 200 && reply.status < 300) return reply.body;
   const said = Buffer.from(reply.body).toString("utf8").trim().slice(0, 300);

@@ -11,6 +11,7 @@ import { deviceUdpSocket } from "../../base/net/device-socket.ts";
 import { encode as encodeTftp } from "../../netboot/tftp/codec.ts";
 import type { Addresses } from "./addresses.ts";
 import type { Effect, Event, HttpReply, HttpRequest } from "./effects.ts";
+import { privilegedPort } from "./privileged-port.ts";
 import { TftpPort } from "./tftp-port.ts";
 
 /** One DHCP socket for all simulated machines. Replies are matched to machines by transaction ID and MAC address. */
@@ -139,9 +140,11 @@ export class MachineWire {
     }
   }
 
-  #agentFor({ url, authority }: HttpRequest): Agent {
+  #agentFor({ url, authority, isFromInitrd }: HttpRequest): Agent {
     if (authority === undefined) return this.#agent;
     const target = () => ({ url, authority, localAddress: this.#address });
+    if (isFromInitrd === true)
+      return useHeadTls(new Agent(), () => ({ ...target(), localPort: privilegedPort() }));
     return (this.#tlsAgent ??= useHeadTls(new Agent({ keepAlive: true, maxFreeSockets: 1 }), target));
   }
 

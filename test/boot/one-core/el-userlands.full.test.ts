@@ -22,6 +22,7 @@ import { createHeadProcess, type HeadProcess } from "../../support/head/head-pro
 import { createRack, type Rack } from "../../support/network/netns.ts";
 import { scaled } from "../../support/general/time-limit.ts";
 import { until } from "../../support/general/until.ts";
+import { bootWithCurl } from "../../support/netboot/node-requests.ts";
 
 /**
  * A real head, and nodes that are chroots with the glibc and the version of make of EL 8, 9 and 10. Each runs the agent and the commands
@@ -125,7 +126,7 @@ async function installOverlay(name: string, root: string): Promise<void> {
   );
   const unpacked = `${root}.overlay`;
   mkdirSync(unpacked);
-  await curl("-o", `${unpacked}.cpio`, /http\S+\/overlay/.exec(script)?.[0] ?? assert.fail(script));
+  await bootWithCurl(curl, script, `${unpacked}.cpio`);
   await execa("cpio", ["-idm", "--no-absolute-filenames"], { cwd: unpacked, inputFile: `${unpacked}.cpio` });
   await execa("cp", ["-a", `${join(unpacked, "provision/root")}/.`, root]);
   // This head has no NFS server, and the agent would wait for /shared.

@@ -195,7 +195,7 @@ export const nodeFaults: BrokenRack = [
 /** Stands in for `build-image --architecture arm64`. */
 function addArm64Version(image: string): void {
   const [store, version] = [join(image, "../../arm64"), "20260102-00000000"];
-  writeSyntheticImage(store, "first", 2 ** 20, { tls: true });
+  writeSyntheticImage(store, "first", 2 ** 20);
   renameSync(join(store, "first/20260101-00000000"), join(image, version));
   const file = join(image, version, "manifest.json");
   writeFileSync(

@@ -128,7 +128,7 @@ export class Scene {
 
   /** Adds a dummy image to the head's store. */
   addImage(name: string, bytes = 2 ** 20): void {
-    writeSyntheticImage(join(this.directory, "images"), name, bytes, { tls: true });
+    writeSyntheticImage(join(this.directory, "images"), name, bytes);
   }
 
   addLoaders(): void {

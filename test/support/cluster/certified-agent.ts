@@ -11,6 +11,7 @@ import type { ClusterFile } from "./cluster-driver.ts";
 import type { Rack, RackHost } from "../network/netns.ts";
 import { temporaryDirectory } from "../general/temporary.ts";
 import { until } from "../general/until.ts";
+import { bootWithCurl } from "../netboot/node-requests.ts";
 
 /** Runs the agent in another root file system, which has `directory` too. `command` starts cluster-driver.ts there. */
 type Inside = { directory: string; command: readonly string[]; settings: Partial<ClusterFile> };
@@ -25,15 +26,12 @@ export async function startCertifiedAgent(
   host: RackHost,
   { name, head, inside }: { name: string; head: string; inside?: Inside },
 ): Promise<{ refresh: () => Promise<void> }> {
-  const ask = async (path: string, bearer = "", body?: object): Promise<string> => {
-    const headers = ["-H", `Authorization: Bearer ${bearer}`, "-H", "Content-Type: application/json"];
-    const data = body === undefined ? [] : ["-d", JSON.stringify(body)];
-    const argv = ["curl", "-fsS", "-m", "50", ...headers, ...data, `http://10.77.0.1:8080${path}`];
-    return (await rack.exec(host, argv, { encoding: "latin1" })).stdout;
-  };
-  const script = await ask(`/boot/${host.mac.replaceAll(":", "-")}/script.ipxe`);
-  const overlay = new URL(/http\S+\/overlay/.exec(script)?.[0] ?? assert.fail(script)).pathname;
-  const token = /"token": ?"([0-9a-f.-]+)"/.exec(await ask(overlay))?.[1];
+  const curl = async (...args: string[]): Promise<string> =>
+    (await rack.exec(host, ["curl", "-fsS", "-m", "50", ...args])).stdout;
+  const script = await curl(`http://10.77.0.1:8080/boot/${host.mac.replaceAll(":", "-")}/script.ipxe`);
+  const { token, request } = await bootWithCurl(curl, script, join(temporaryDirectory(t), "overlay"));
+  const ask = (path: string, bearer: string, body?: object): Promise<string> =>
+    curl(...request(path, bearer, body));
   const secret = randomBytes(32).toString("hex");
   await ask(`/node/${name}/credential`, token, {
     credentialDigest: createHash("sha256").update(secret).digest("hex"),

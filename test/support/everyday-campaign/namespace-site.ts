@@ -52,7 +52,7 @@ export async function namespaceSite(t: TestContext): Promise<Site> {
     stateDirectory,
   });
   prepareAccounts({ etc });
-  writeSyntheticImage(imageStore, image, 4096, { tls: true });
+  writeSyntheticImage(imageStore, image, 4096);
   const imageEtc = join(imageStore, image, "current/rootfs/etc");
   mkdirSync(imageEtc);
   writeFileSync(join(imageEtc, "passwd"), "root:x:0:0::/root:/bin/sh\n");

@@ -25,6 +25,7 @@ import { runStorage } from "../../../agent/storage/runner.ts";
 import { Updater } from "../../../agent/updates/updater.ts";
 import type { StorageReport } from "../../../common/contract.ts";
 import { useHeadTls } from "../../../common/head-tls.ts";
+import { privilegedPort } from "../../../server/testbed/simulate/privileged-port.ts";
 import { readArchive } from "../../../server/testbed/simulate/overlay-archive.ts";
 import { bootEnvironment } from "../../../server/testbed/simulate/system.ts";
 import { idleMachine, runSimulatedAgent } from "../nodes/simulated-agent.ts";
@@ -76,7 +77,7 @@ async function loadSystem(script: string): Promise<void> {
   if (overlay === undefined) throw new Error(`the script boots nothing:\n${script}`);
   await acquireAddress();
   const { url, token, authority } = bootEnvironment(readArchive(overlay));
-  const agent = useHeadTls(new Agent(), () => ({ url, authority }));
+  const agent = useHeadTls(new Agent(), () => ({ url, authority, localPort: privilegedPort() }));
   const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
   const post = (path: string, body: object): Promise<Buffer> =>
     fetchBytes(url + path, { agent, method: "POST", headers }, JSON.stringify(body));
@@ -110,7 +111,7 @@ async function setUpDisks(): Promise<StorageReport | undefined> {
 function runAgent(storage: StorageReport | undefined): Promise<never> {
   const configFile = join(root, "etc/provision/agent.json");
   const config = loadConfig(configFile);
-  const head = connectHead(config.url, authorityOf(config, configFile));
+  const head = connectHead(config.url, authorityOf(configFile));
   const credentialFile = join(root, "credential");
   const credential = (): string => openCredential(credentialFile, config.token).secret;
   const members = new Members();
@@ -130,7 +131,6 @@ function runAgent(storage: StorageReport | undefined): Promise<never> {
   const nowMs = (): number => performance.now() * haste;
   const updater = new Updater({
     url: config.url,
-    sendsCredential: false,
     root,
     initrdProblems: join(root, "initrd-problems"),
     identity: () => members.own,
@@ -163,7 +163,7 @@ function runAgent(storage: StorageReport | undefined): Promise<never> {
     reported: (secret, response) => {
       void joining
         .reported(secret, response.members, response.membersDelta)
-        .then(() => updater.announced(secret, response.updates));
+        .then(() => updater.announced(response.updates));
       void order.received(response.reboot);
     },
     say,

@@ -15,6 +15,7 @@ import { createHeadProcess, type HeadProcess } from "../head/head-process.ts";
 import { readFromHead } from "../head/head-socket.ts";
 import { createRack, type Rack, type RackHost } from "../network/netns.ts";
 import { until } from "../general/until.ts";
+import { bootWithCurl, type CurlBoot } from "../netboot/node-requests.ts";
 
 export const headAddress = "10.77.0.1";
 
@@ -23,7 +24,7 @@ export class FrontendRack {
   readonly rack: Rack;
   readonly head: HeadProcess;
   readonly directory: string;
-  readonly #credentials = new Map<string, string>();
+  readonly #boots = new Map<string, CurlBoot>();
   readonly #agents = new Map<string, ResultPromise>();
 
   private constructor(rack: Rack, config: Partial<ConfigValues>) {
@@ -111,10 +112,8 @@ export class FrontendRack {
 
   /** Sends a request of the node's agent to the head. The node must have joined. */
   nodeRequest(node: string, path: string, body?: object, ...words: string[]): Promise<string> {
-    const json =
-      body === undefined ? [] : ["-H", "Content-Type: application/json", "-d", JSON.stringify(body)];
-    const bearer = ["-H", `Authorization: Bearer ${this.#credentials.get(node)}`];
-    return this.curl(node, ...bearer, ...json, ...words, `http://${headAddress}:8080/node/${node}/${path}`);
+    const { token, request } = this.#boots.get(node) ?? assert.fail(`${node} has not joined`);
+    return this.curl(node, ...words, ...request(`/node/${node}/${path}`, token, body));
   }
 
   agentSocket(node: string): string {
@@ -125,13 +124,17 @@ export class FrontendRack {
   async join(node: string, accounts?: NodeFile["accounts"]): Promise<void> {
     const mac = this.rack.client(node).mac.replaceAll(":", "-");
     const script = await this.curl(node, `http://${headAddress}:8080/boot/${mac}/script.ipxe`);
-    const overlay = await this.curl(node, /http\S+\/overlay/.exec(script)?.[0] ?? assert.fail(script));
-    this.#credentials.set(node, /"token": ?"([0-9a-f.-]+)"/.exec(overlay)?.[1] ?? "");
+    const boot = await bootWithCurl(
+      (...args) => this.curl(node, ...args),
+      script,
+      join(this.directory, `${node}.cpio`),
+    );
+    this.#boots.set(node, boot);
     const secret = randomBytes(32).toString("hex");
     await this.nodeRequest(node, "credential", {
       credentialDigest: createHash("sha256").update(secret).digest("hex"),
     });
-    this.#credentials.set(node, secret);
+    this.#boots.set(node, { ...boot, token: secret });
     await this.nodeRequest(node, "phase", { phase: "up" });
     const pair = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
     const publicKey = pair.publicKey.export({ type: "spki", format: "pem" });

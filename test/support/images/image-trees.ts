@@ -45,6 +45,7 @@ export function storeImage(
     architecture,
     suite: "test",
     kernelVersion: "6.12",
+    initrdFeatures: ["tls"],
     kernelArguments: [],
     builtAtMs: 1,
     inputsDigest: "a",

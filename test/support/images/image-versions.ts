@@ -23,6 +23,7 @@ export function writeImageVersions(
         architecture,
         suite: "trixie",
         kernelVersion: "6.12.1",
+        initrdFeatures: ["tls"],
         kernelArguments: [],
         builtAtMs: index,
         inputsDigest: "abc",

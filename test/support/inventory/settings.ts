@@ -34,7 +34,6 @@ const addressing = {
 /** Settings that the schema takes, of few names, so that layers meet. */
 export const anySettings: fc.Arbitrary<Settings> = fields({
   boot: fc.constantFrom("network", "local"),
-  allowPlainBoot: fc.boolean(),
   root: fc.constantFrom("nfs", "nfs-directory", "ram", "disk"),
   rootDisk: fc.constantFrom("/scratch", "/data"),
   timezone: fc.constantFrom("head", "Europe/Vienna"),

@@ -14,7 +14,7 @@ import {
 import { createBooting } from "../../../server/netboot/boot/create.ts";
 import { bootUrls } from "../../../server/netboot/boot/boot-urls.ts";
 import { Credentials } from "../../../server/netboot/boot/credentials.ts";
-import { Exchanges } from "../../../server/netboot/boot/exchanges.ts";
+import { BootedNodes } from "../../../server/netboot/boot/booted-nodes.ts";
 import { NodeInitrds } from "../../../server/netboot/boot/node-initrds.ts";
 import { SmallInitrdStore } from "../../../server/nodes/image/initrd/small-initrd-store.ts";
 import { Overlays } from "../../../server/netboot/boot/overlays.ts";
@@ -55,6 +55,8 @@ import { FastRebootUseCases } from "../../../server/nodes/rollouts/fast-reboots.
 import { NodeTasks } from "../../../server/nodes/tasks/node-tasks.ts";
 import { ReportWatch } from "../../../server/admin/use-cases/report-watch.ts";
 import { NodeReportUseCases } from "../../../server/admin/use-cases/node-reports.ts";
+import { nodeFetch } from "./node-requests.ts";
+import { connectHead } from "../../../agent/session/head-client.ts";
 import { openInventory } from "../inventory/inventory.ts";
 import { temporaryDirectory } from "../general/temporary.ts";
 
@@ -70,7 +72,7 @@ export async function openBootRack(
     turns?: Partial<AdmissionLimits>;
     /** The head's clock is so much ahead of the files' times: none of them is young. */
     aheadMs?: number;
-    /** Every node's own files; a text with its boot token unless told otherwise. */
+    /** The public part of every overlay. By default, it is a text with the boot ID. */
     overlay?: Buffer;
     /** The time by which turns are counted. */
     elapsedMs?: () => number;
@@ -115,6 +117,7 @@ export async function openBootRack(
     initrd: join(files, "initrd.img"),
     kernelVersion: "6.12",
     kernelArguments: ["rw"],
+    initrdFeatures: ["tls"],
     builtAtMs: 0,
     inputsDigest: "0".repeat(64),
     current: true,
@@ -166,11 +169,7 @@ export async function openBootRack(
   });
   const credentials = new Credentials(new SecretStore(database));
   await credentials.load();
-  const exchanges = new Exchanges({
-    directory,
-    nodeTables,
-    requireTls: false,
-  });
+  const bootedNodes = new BootedNodes(nodeTables);
   const server = createBoundedServer(() => undefined, { ...defaultConnectionLimits, ...options.connections });
   server.listen(options.port ?? 0, "127.0.0.1");
   await once(server, "listening");
@@ -206,7 +205,6 @@ export async function openBootRack(
     nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
     credentials,
     access,
-    exchanges,
     urls: { ipv4: urls, ipv6: urls6 },
     clock,
     catalog,
@@ -298,10 +296,10 @@ export async function openBootRack(
     credentials,
     access,
     addresses,
-    exchanges,
+    bootedNodes,
     scriptedImage: (node) => bootPlans.scriptedImage(node),
-    publicArchive: (_, { bootId }) => new Rope([Buffer.from(`boot=${bootId}`)]),
-    secretArchive: async (_, token) => new Rope([options.overlay ?? Buffer.from(`token=${token}`)]),
+    publicArchive: (_, { bootId }) => new Rope([options.overlay ?? Buffer.from(`boot=${bootId}`)]),
+    secretArchive: async (_, token) => new Rope([Buffer.from(`token=${token}`)]),
   });
   const nodes = nodeFacing(
     {
@@ -323,7 +321,7 @@ export async function openBootRack(
       record: tracker.record,
       log: silentLog,
       loaderPlaces: () => [files],
-      exchanges,
+      bootedNodes,
       acceptTls: headTls(registry),
       identities: { challenge: () => assert.fail("this rack has no TPMs") },
       overlays,
@@ -353,7 +351,31 @@ export async function openBootRack(
   };
   const node = directory.byName("n1");
   if (node === undefined) throw new Error("n1 is missing");
+  const authority = (): string => registry.authorityCertificate();
+  /** Sends a request over TLS to a path below /node/, such as `n1/phase`. */
+  const nodeRequest = (
+    path: string,
+    bearer: string,
+    body?: object | string,
+    from?: string,
+  ): Promise<Response> =>
+    nodeFetch({ url: `${urls.base}/node/${path}`, authority: authority(), localAddress: from }, bearer, body);
+  /** Returns the boot token that the initrd gets with the public part of an overlay. */
+  const tokenFor = async (publicPart: string, name = "n1"): Promise<string> =>
+    (await (await nodeRequest(`${name}/overlay`, publicPart.replace("boot=", ""), {})).text()).replace(
+      "token=",
+      "",
+    );
   return {
+    nodeRequest,
+    tokenFor,
+    /** Boots n1 as far as the end of its initrd, and returns the boot token. */
+    bootToken: async (): Promise<string> => {
+      const script = await (await fetch(`${urls.base}/boot/52-54-00-00-00-01/script.ipxe`)).text();
+      return await tokenFor(await (await fetch(/http\S+\/overlay/.exec(script)?.[0] ?? "")).text());
+    },
+    /** Returns the agent's client for n1. The caller closes it. */
+    connect: () => connectHead(`${urls.base}/node/${node.id}`, authority),
     base: urls.base,
     urls,
     bootPlans,
@@ -369,7 +391,7 @@ export async function openBootRack(
     access,
     reportWatch,
     addresses,
-    exchanges,
+    bootedNodes,
     overlays,
     registry,
     clock,

@@ -11,6 +11,7 @@ import { useHeadTls } from "../../../common/head-tls.ts";
 import { installedFile, type UpdatesReport } from "../../../common/updates.ts";
 import { readArchive } from "../../../server/testbed/simulate/overlay-archive.ts";
 import { bootEnvironment } from "../../../server/testbed/simulate/system.ts";
+import { privateOverlay } from "./node-requests.ts";
 
 export type ReportingNode = {
   mac: string;
@@ -26,7 +27,7 @@ const [base = "", file = ""] = process.argv.slice(2);
 const nodes = JSON.parse(readFileSync(file, "utf8")) as ReportingNode[];
 const agentOptions = { keepAlive: true, maxSockets: 64, timeout: 5000 };
 const plainAgent = new Agent(agentOptions);
-/** Carries the requests below `/node/` if the image version uses TLS. */
+/** Carries the requests below `/node/`. */
 let tlsAgent: Agent | undefined;
 const gibibyte = 2 ** 30;
 
@@ -83,12 +84,9 @@ async function boot(node: ReportingNode): Promise<void> {
     .toString()
     .matchAll(/^(?:kernel|initrd) --timeout \d+ --name \S+ (\S+)/gm))
     overlay = await send(url);
-  let files = readArchive(overlay);
-  const { url, token: bootId, authority } = bootEnvironment(files);
-  if (authority !== undefined) {
-    tlsAgent ??= useHeadTls(new Agent(agentOptions), () => ({ url, authority }));
-    files = readArchive(await send(`${url}/overlay`, bootId, {}));
-  }
+  const { url, authority } = bootEnvironment(readArchive(overlay));
+  tlsAgent ??= useHeadTls(new Agent(agentOptions), () => ({ url, authority }));
+  const files = readArchive(await privateOverlay(overlay));
   const read = (name: string): unknown =>
     JSON.parse(Buffer.from(files.find(({ path }) => path.endsWith(name))?.content ?? []).toString());
   const { token } = read("/etc/provision/agent.json") as { token: string };

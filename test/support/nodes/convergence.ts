@@ -190,7 +190,7 @@ const haste = 10;
 function startAgent(code: AgentModules, root: string, url: string, reportUrl: string) {
   const configFile = join(root, "etc/provision/agent.json");
   const config = { ...code.loadConfig(configFile), url };
-  const authority = code.authorityOf(config, configFile);
+  const authority = code.authorityOf(configFile);
   const [head, reports] = [code.connectHead(url, authority), code.connectHead(reportUrl, authority)];
   const members = new code.Members();
   const lines: string[] = [];
@@ -199,7 +199,6 @@ function startAgent(code: AgentModules, root: string, url: string, reportUrl: st
   const joining = new code.Joining({ head, members, keyFile: join(root, "run/member-key"), say });
   const updater = new code.Updater({
     url,
-    sendsCredential: false,
     root,
     initrdProblems: join(root, "run/problems"),
     identity: () => members.own,
@@ -230,7 +229,7 @@ function startAgent(code: AgentModules, root: string, url: string, reportUrl: st
       exchanged: () => joining.credentialExchanged(),
       reported: (secret, response) => {
         track(joining.reported(secret, response.members));
-        track(updater.announced(secret, response.updates));
+        track(updater.announced(response.updates));
       },
       say,
     },

@@ -1,5 +1,4 @@
 import type { Core } from "../../../server/wiring/core.ts";
-import { hasTlsInitrd } from "../../../server/state/model/image.ts";
 import type { ClusterNode } from "../../../server/state/model/node.ts";
 import type { OverlayFile } from "../../../server/nodes/overlay/files/overlay-file.ts";
 import { NodeFiles } from "../../../server/nodes/overlay/node-files.ts";
@@ -22,6 +21,6 @@ export function overlayWithoutPrograms(core: Core, node: ClusterNode): Promise<r
     token: "0".repeat(64),
     sshHostKey: { privateKey: "", publicKey: node.sshPublicKey },
     storage: { mark: "0".repeat(64), wipe: undefined },
-    logToken: core.credentials.logToken(node, hasTlsInitrd(image)),
+    logToken: core.credentials.logToken(node),
   });
 }

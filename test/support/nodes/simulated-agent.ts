@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Machine } from "../../../agent/probes/sampler.ts";
-import { connectHead } from "../../../agent/session/head-client.ts";
 import { connectHeartbeats } from "../../../agent/session/heartbeat-client.ts";
 import { Session, type SessionDeps } from "../../../agent/session/session.ts";
 import type { Hardware } from "../../../common/contract.ts";
@@ -33,12 +32,11 @@ export const idleMachine: Machine = {
   problems: () => [],
 };
 
-/** Runs the agent's real session for an idle machine. `deps` can replace any part. */
+/** Runs the agent's real session for an idle machine. `deps` can replace any other part. */
 export function runSimulatedAgent(
-  deps: Pick<SessionDeps, "config" | "credentialFile"> & Partial<SessionDeps>,
+  deps: Pick<SessionDeps, "config" | "credentialFile" | "head"> & Partial<SessionDeps>,
 ): Promise<never> {
   const defaults = {
-    head: connectHead(deps.config.url),
     heartbeats: connectHeartbeats(deps.config.url),
     machine: idleMachine,
     clock: {

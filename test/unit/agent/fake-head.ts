@@ -1,6 +1,8 @@
 import { once } from "node:events";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { connectHead, type HeadClient } from "../../../agent/session/head-client.ts";
+import { acceptNodeTls, testAuthority } from "../../support/netboot/tls-server.ts";
 
 export type Received = { path: string; secret: string; body: Record<string, unknown> };
 
@@ -21,6 +23,10 @@ export class FakeHead {
     return `http://127.0.0.1:${this.#port}/node/n001`;
   }
 
+  connect(): HeadClient {
+    return connectHead(this.url, testAuthority);
+  }
+
   /** On the port it had before, if it had one. */
   async start(): Promise<void> {
     const server = createServer((request, response) => {
@@ -37,7 +43,8 @@ export class FakeHead {
         for (const wake of this.#waiting.splice(0)) wake();
       });
     });
-    server.on("connection", () => (this.connections += 1));
+    acceptNodeTls(server);
+    server.on("connect", () => (this.connections += 1));
     server.listen(this.#port, "127.0.0.1");
     await once(server, "listening");
     this.#server = server;

@@ -18,7 +18,6 @@ describe("provision doctor", { concurrency: 2 }, () => {
       "GET /api/v1/status": status,
       "GET /api/v1/images": page(image),
       "GET /api/v1/check": { faults: [] },
-      "GET /api/v1/plain-nodes": page(),
       "GET /api/v1/identities": Object.fromEntries(
         ["tpm", "address", "none", "unapproved", "failed", "refused"].map((key) => [
           key,

@@ -117,7 +117,7 @@ test("misspelled keys are named, and wrong values are rejected", () => {
     );
   for (const text of [
     "nodes:",
-    ...["{loader: lilo}", "{settings: {root: rom}}", "{settings: {allowPlainBoot: maybe}}"].map(node),
+    ...["{loader: lilo}", "{settings: {root: rom}}", "{settings: {boot: maybe}}"].map(node),
   ])
     assert.notDeepEqual(errorsOf("cluster", text), [], text);
 });

@@ -1,6 +1,7 @@
 #!/bin/bash
-# Sends requests to the head (common/contract.ts). Scripts source this file, and set PROVISION_URL and PROVISION_TOKEN. If
-# PROVISION_AUTHORITY names the certificate of the cluster's authority, requests use TLS (common/head-tls.ts).
+# Sends requests to the head (common/contract.ts). Scripts source this file, and set PROVISION_URL, PROVISION_TOKEN and
+# PROVISION_AUTHORITY, which names the certificate of the cluster's authority (common/head-tls.ts).
+# The public part of the overlay replaces the initrd's copy of this file, so it must work with the scripts and programs of stored images.
 
 # The last command of a pipeline sets variables of the caller.
 shopt -s lastpipe
@@ -35,15 +36,21 @@ head_request() {
 
 # head_connection HOST PORT: sends standard input to the head, and prints what comes back.
 head_connection() {
-    local name=head.provision.invalid seconds=${REQUEST_SECONDS:-60}
-    if [[ -z ${PROVISION_AUTHORITY-} ]]; then
-        # shellcheck disable=SC2016
-        exec timeout "$seconds" bash -c 'exec 3<>"/dev/tcp/$0/$1" && cat >&3 && exec cat <&3' "$1" "$2"
-    fi
+    local name=head.provision.invalid seconds=${REQUEST_SECONDS:-60} bind=()
+    # The head gives a node's secrets only to a source port that no other user than root can bind.
+    ((EUID != 0)) || bind=(-bind "0.0.0.0:$(privileged_port)")
     # openssl sends nothing until it has verified the head. It ignores dates, because the node's clock may be wrong.
     OPENSSL_CONF=/dev/null exec timeout "$seconds" openssl s_client -quiet -verify_quiet -nocommands -tls1_3 -groups X25519 \
-        -proxy "$1:$2" -connect "$name:443" \
+        -proxy "$1:$2" -connect "$name:443" "${bind[@]}" \
         -CAfile "$PROVISION_AUTHORITY" -no-CApath -verify 8 -verify_return_error -verify_hostname "$name" -no_check_time
+}
+
+# Prints a port that no socket has, not even in TIME_WAIT. NFS uses the same range, which avoids the ports that a BMC takes from a shared NIC.
+privileged_port() {
+    local sockets port hex tries=20
+    sockets=$(</proc/net/tcp)
+    while port=$((665 + RANDOM % 359)) && printf -v hex %04X "$port" && [[ $sockets == *":$hex "* ]] && ((tries-- > 0)); do :; done
+    echo "$port"
 }
 
 # head_response FILE: reads a response from standard input.

@@ -4,7 +4,6 @@ import { identitySummarySchema } from "../../../state/model/responses/identities
 import { imageSchema, unreadableImageSchema } from "../../../state/model/responses/images.ts";
 import { nodeJobRulesSchema } from "../../../state/model/responses/jobs.ts";
 import { oneTimeBootSchema, uploadSchema } from "../../../state/model/responses/one-time-boots.ts";
-import { plainNodeSchema } from "../../../state/model/responses/plain-nodes.ts";
 import { rackCheckSchema } from "../../../state/model/responses/rack-check.ts";
 import { rolloutSchema } from "../../../state/model/responses/rollouts.ts";
 import { rotationSchema } from "../../../state/model/responses/rotations.ts";
@@ -33,12 +32,6 @@ export const featureRoutes = {
     role: "viewer",
     item: unreadableImageSchema,
     items: (_, { images }) => images.unreadable(),
-  }),
-  "GET /api/v1/plain-nodes": pageRoute({
-    summary: "List the nodes that run or would boot an image version without TLS",
-    role: "viewer",
-    item: plainNodeSchema,
-    items: (_, { plainNodes }) => plainNodes.list(),
   }),
   "GET /api/v1/job-rules": pageRoute({
     summary: "List the job rules and job counts of nodes",

@@ -157,9 +157,8 @@ async function storeOf(run: Run): Promise<HeadFacts["store"] & Reported> {
         head.list("GET /api/v1/images"),
         head.call("GET /api/v1/check"),
       ]);
-      const plainNodes = await head.list("GET /api/v1/plain-nodes").catch(() => undefined);
       const identities = await head.call("GET /api/v1/identities");
-      return { status, images, ...check, plainNodes, identities };
+      return { status, images, ...check, identities };
     });
   } catch (problem) {
     return { problem };

@@ -236,7 +236,7 @@ function storedPath(image: ImageVersion, file: "kernel" | "image"): string {
   return file === "kernel" ? image.kernel : (image.squashfs ?? image.root);
 }
 
-/** Sends the public part of the overlay. An image that was built without TLS gets the whole overlay here. */
+/** Sends the public part of the overlay. */
 async function sendOverlay(
   deps: BootHandlerDeps,
   { request, response }: Exchange,
@@ -249,8 +249,7 @@ async function sendOverlay(
   if (cached !== undefined && request.method === "GET") recordCacheDownloads(deps, subject, node, cached);
 
   const sending = recordWhenSent(deps, subject, "overlay", "overlay");
-  const bearer = request.headers.authorization?.replace(/^Bearer /, "");
-  const archive = await deps.overlays.forLoader(node, { bootId, address, bearer });
+  const archive = await deps.overlays.forLoader(node, { bootId, address });
   sendBytes(request, response, memoryFile(archive), reportToQueue(deps.bootQueue, node, "overlay", sending));
 }
 

@@ -8,7 +8,7 @@ import { timeFiles, type TimeSource } from "./time.ts";
 /** How a node reaches the head's network servers. A server that is off is absent. */
 export type HeadServers = {
   time?: TimeSource;
-  logs?: { address: Ipv4; port: number; nodeId: number; token: string; overTls?: boolean };
+  logs?: { address: Ipv4; port: number; nodeId: number; token: string };
 };
 
 const logUnit = "provision-logs.service";
@@ -21,7 +21,7 @@ export function headServerFiles(
 ): OverlayFile[] {
   const files = timeFiles(time, system);
   if (logs !== undefined) {
-    const tls = logs.overTls === true ? `AUTHORITY=${authorityOnRoot}\nTLS_NAME=${headTlsName}\n` : "";
+    const tls = `AUTHORITY=${authorityOnRoot}\nTLS_NAME=${headTlsName}\n`;
     const environment = `HEAD=${logs.address}\nPORT=${logs.port}\nNODE_ID=${logs.nodeId}\nTOKEN=${logs.token}\n${tls}`;
     const unit = `/usr/lib/systemd/system/${logUnit}`;
     files.push(

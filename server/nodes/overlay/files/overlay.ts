@@ -33,7 +33,6 @@ type Row = {
   path: string;
   /** `templates/node/<template>.hbs`. */
   template: string;
-  place?: "initrd";
   /** Default 0644; 0600 where secret. */
   mode?: number;
   secret?: true;
@@ -50,13 +49,6 @@ const forUsers = {
 
 /** The rendered files. The keys and the agent are not rendered: they are what they are. */
 const rows: readonly Row[] = [
-  {
-    path: "/provision/boot.env",
-    template: "boot.env",
-    place: "initrd",
-    secret: true,
-    when: ({ tls }) => !tls,
-  },
   { path: "/etc/hostname", template: "hostname" },
   { path: "/etc/hosts", template: "hosts", common: true, live: true },
   { path: "/etc/machine-id", template: "machine-id", mode: 0o444 },
@@ -89,14 +81,14 @@ export function overlayFiles(
   const rendered = rows
     .filter(({ when }) => when?.(view, input) ?? true)
     .map((row): OverlayFile => {
-      const { path, template, place = "root", secret = false, mode = secret ? 0o600 : 0o644 } = row;
+      const { path, template, secret = false, mode = secret ? 0o600 : 0o644 } = row;
       const content =
         row.common === true
           ? cluster.content(templates, template, view, input)
           : Buffer.from(templates.render(template, view));
       const { live } = row;
       return {
-        place,
+        place: "root",
         path,
         mode,
         content: path === knownHostsFile ? withBothHostKeys(content, input.hostKeyChanges) : content,
@@ -104,7 +96,6 @@ export function overlayFiles(
         ...(live && { live }),
       };
     });
-  const { tls } = input;
   const { agentCpus } = input.settings;
   const siteFiles = ownFiles(input.settings, view, input.ownTemplates, undefined, input.rendered).map(
     (file) => withSshdReload(file, input),
@@ -112,7 +103,7 @@ export function overlayFiles(
   const made: OverlayFile[] = [
     ...rendered,
     ...sshdFiles(templates, input, siteFiles),
-    ...(tls === undefined ? [] : tlsFiles(templates, { ...input, tls })),
+    ...tlsFiles(templates, input),
     ...nodeNetworkFiles(templates, input),
     ...bondFiles(input),
     ...hostKeyFiles(input),

@@ -1,16 +1,26 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { authorityFileName, authorityOnRoot } from "../../../../common/head-tls.ts";
 import { rootDiskOf } from "../../../state/model/settings/root-disk.ts";
 import type { Templates } from "../../../base/template/engine.ts";
+import { imageDefinitions } from "../../../paths.ts";
 import { networkFiles } from "./network/files.ts";
-import { type OverlayFile, textFile } from "./overlay-file.ts";
+import { type OverlayFile, publicFile, textFile } from "./overlay-file.ts";
 import type { OverlayInput } from "./view.ts";
 
 const authorityInInitrd = `/provision/${authorityFileName}`;
 const bootEnvironment = "/provision/boot.env";
 
-export type PublicInput = Pick<OverlayInput, "node" | "settings" | "image" | "head" | "network"> & {
-  tls: NonNullable<OverlayInput["tls"]>;
+/** This replaces the initrd's own client of the head, so that a stored image follows the current protocol without a rebuild. */
+const headClient: OverlayFile = {
+  ...publicFile(
+    "/usr/lib/provision-head.sh",
+    readFileSync(join(imageDefinitions, "common/dracut/96provision/provision-head.sh")),
+  ),
+  place: "initrd",
 };
+
+export type PublicInput = Pick<OverlayInput, "node" | "settings" | "image" | "head" | "network" | "tls">;
 
 /** Returns true for a file of the public part. Everything that is not named here is private. */
 export function isPublic({ place, path }: OverlayFile): boolean {
@@ -20,12 +30,13 @@ export function isPublic({ place, path }: OverlayFile): boolean {
 
 /** Renders the part of an overlay that the loader fetches in plain text. It lets the initrd reach and verify the head, and has no secret. */
 export function publicPart(templates: Templates, input: PublicInput): OverlayFile[] {
-  return [...tlsFiles(templates, input), ...nodeNetworkFiles(templates, input)].filter(isPublic);
+  const rendered = [...tlsFiles(templates, input), ...nodeNetworkFiles(templates, input)];
+  return [headClient, ...rendered.filter(isPublic)];
 }
 
 /** Renders the files that a node needs for TLS with the head. */
 export function tlsFiles(templates: Templates, { node, head, settings, tls }: PublicInput): OverlayFile[] {
-  const environment = templates.render("boot-tls.env", {
+  const environment = templates.render("boot.env", {
     url: `${head.url}/node/${node.id}`,
     bootId: tls.bootId,
     authority: authorityInInitrd,

@@ -46,8 +46,8 @@ export type OverlayInput = {
   authorizedKeys: readonly string[];
   /** This boot's token (common/contract.ts). */
   token: string;
-  /** Present if the node uses TLS. `authority` is the certificate with which it verifies the head. */
-  tls?: { bootId: string; authority: string };
+  /** `authority` is the certificate with which the node verifies the head. */
+  tls: { bootId: string; authority: string };
   /** agent-bundle.ts */
   programs: NodePrograms;
   /** Absent: the node has no disks that we mind. */
@@ -83,8 +83,6 @@ export type NodeView = {
   /** Where the node speaks to the head (common/contract.ts). */
   url: string;
   token: string;
-  /** True if the node uses TLS with the head. */
-  tls: boolean;
   /** Names of the ports that are described. */
   ports: readonly string[];
   head: { name: string; address: string; url: string };
@@ -121,7 +119,6 @@ export function nodeView(input: OverlayInput, clusterErrors: readonly Validation
     node: { name: node.name, ip: node.ip, macs: node.macs, machineId: node.machineId, groups: node.groups },
     url: `${head.url}/node/${node.id}`,
     token,
-    tls: input.tls !== undefined,
     ports: portNames(input.settings),
     head: { name: head.name, address: head.address, url: head.url },
     domain: head.domain === "" ? null : head.domain,

@@ -273,7 +273,9 @@ function readOptions(
 
 function readSettingsOf(value: unknown, report: Report): Settings | undefined {
   if (value === undefined || value === null) return undefined;
-  const read = readSettings(value);
+  // A stored file may still have this setting, which no longer exists.
+  const { allowPlainBoot, ...others } = value as Record<string, unknown>;
+  const read = readSettings(allowPlainBoot === undefined ? value : others);
   if ("settings" in read) return Object.keys(read.settings).length === 0 ? undefined : read.settings;
   for (const { path, message } of read.errors) report(["settings", ...path], message);
   return undefined;

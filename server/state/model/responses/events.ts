@@ -138,6 +138,10 @@ const variants = [
       .describe("The boot step that was requested."),
     message: text.describe("The reason."),
     address: optionalText.describe("The source address, if the head did not accept the sender as the node."),
+    lacks: z
+      .enum(["privilege", "tls"])
+      .exactOptional()
+      .describe("Set if a request from the node came from a port above 1023, or without TLS."),
     client: dhcpClient.exactOptional().describe("The program that sent a DHCP request."),
   }),
 ] as const;

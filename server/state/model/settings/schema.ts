@@ -220,10 +220,6 @@ export const settingsSchema = z.strictObject(
       choice(["network", "local"]),
       "What the node starts: its image from the head (`network`) or the system on its own disk (`local`). Default: `network`.",
     ),
-    allowPlainBoot: optional(
-      flag,
-      "Lets a node that has used TLS boot an image version from a release without TLS, and get its secrets in plain text. It has no effect if `requireTls` is true. Default: false.",
-    ),
     root: optional(
       choice(["nfs", "nfs-directory", "ram", "disk"]),
       "Where the root file system is: the image's root file on the head (`nfs`), its directory on the head (`nfs-directory`), the root file in the node's memory (`ram`), or a copy of it on the node's disk (`disk`). Default: `nfs`.",

@@ -13,16 +13,12 @@ async function rackFor(t: TestContext, state?: string): Promise<Rack> {
 }
 
 function ask(rack: Rack, path: string, bearer: string, body?: object): Promise<Response> {
-  const headers = { authorization: `Bearer ${bearer}`, "content-type": "application/json" };
-  const sent = body === undefined ? {} : { method: "POST", body: JSON.stringify(body) };
-  return fetch(`${rack.base}/node/n1/${path}`, { headers, ...sent });
+  return rack.nodeRequest(`n1/${path}`, bearer, body);
 }
 
 /** Boots n1 as far as its agent, whose credential is this. */
 async function boot(rack: Rack, credential: string): Promise<string> {
-  const script = await (await fetch(`${rack.base}/boot/52-54-00-00-00-01/script.ipxe`)).text();
-  const overlay = /http\S+\/overlay/.exec(script)?.[0] ?? "";
-  const token = (await (await fetch(overlay)).text()).replace("token=", "");
+  const token = await rack.bootToken();
   const credentialDigest = createHash("sha256").update(credential).digest("hex");
   assert.equal((await ask(rack, "credential", token, { credentialDigest })).status, 204);
   return token;

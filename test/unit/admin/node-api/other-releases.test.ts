@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test, type TestContext } from "node:test";
 import { z } from "zod";
-import { connectHead } from "../../../../agent/session/head-client.ts";
 import * as schemas from "../../../../server/state/model/node-reports.ts";
 import { storageWord } from "../../../../server/state/model/storage-word.ts";
 import { storageFindings } from "../../../support/nodes/problem-texts.ts";
@@ -12,8 +11,8 @@ import { raid5Reports } from "../../agent/storage/reports.ts";
 
 async function reportingNode(t: TestContext) {
   const rack = await openBootRack(t);
-  const { base, node, credentials } = rack;
-  const head = connectHead(`${base}/node/${node.id}`);
+  const { node, credentials } = rack;
+  const head = rack.connect();
   t.after(async () => {
     head.close();
     await rack.close();

@@ -12,19 +12,8 @@ async function rackFor(t: TestContext): Promise<Rack> {
   return rack;
 }
 
-async function bootToken(rack: Rack): Promise<string> {
-  const script = await (await fetch(`${rack.base}/boot/52-54-00-00-00-01/script.ipxe`)).text();
-  const overlay = /http\S+\/overlay/.exec(script)?.[0] ?? "";
-  return (await (await fetch(overlay)).text()).replace("token=", "");
-}
-
 async function post(rack: Rack, path: string, bearer: string, body: object): Promise<number> {
-  const response = await fetch(`${rack.base}/node/n1/${path}`, {
-    method: "POST",
-    headers: { authorization: `Bearer ${bearer}`, "content-type": "application/json" },
-    body: JSON.stringify(body),
-  });
-  return response.status;
+  return (await rack.nodeRequest(`n1/${path}`, bearer, body)).status;
 }
 
 /** Of the record, what is about disks. */
@@ -39,7 +28,7 @@ test("a wipe order is spent by the token of the boot that carries it, and told o
   const rack = await rackFor(t);
   const { wipeOrders, node } = rack;
   await wipeOrders.order(node.id, { id: "1", disks: [{ bytes: 5, serial: "d1" }], nowMs: 1 });
-  const token = await bootToken(rack);
+  const token = await rack.bootToken();
   await wipeOrders.carry(node.id, token);
   const request = { id: "1", nonce: "0123456789abcdef" };
   assert.equal(await post(rack, "wipe", "nobody", request), 403);
@@ -49,14 +38,14 @@ test("a wipe order is spent by the token of the boot that carries it, and told o
   assert.equal(await post(rack, "wipe", token, request), 204);
   assert.equal(await post(rack, "wipe", token, { ...request, nonce: "fedcba9876543210" }), 403);
   assert.equal((await changes(rack))[0], "wipe-begun");
-  const later = await bootToken(rack);
+  const later = await rack.bootToken();
   assert.equal(await wipeOrders.carry(node.id, later), undefined);
   assert.equal(await post(rack, "wipe", later, request), 403);
 });
 
 test("what a node reports of its disks is shown and recorded, and outlives the head", async (t) => {
   const rack = await rackFor(t);
-  const token = await bootToken(rack);
+  const token = await rack.bootToken();
   const credentialDigest = createHash("sha256").update("mine").digest("hex");
   assert.equal(await post(rack, "credential", token, { credentialDigest }), 204);
   const load = { average: [0, 0, 0], runnable: 1, memoryAvailableBytes: 1, cpuBusy: 0 };

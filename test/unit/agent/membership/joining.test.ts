@@ -3,7 +3,7 @@ import { createHash, createPublicKey } from "node:crypto";
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { connectHead, type HeadClient } from "../../../../agent/session/head-client.ts";
+import type { HeadClient } from "../../../../agent/session/head-client.ts";
 import { Joining } from "../../../../agent/membership/joining.ts";
 import { Members } from "../../../../agent/membership/members.ts";
 import { openBootRack } from "../../../support/netboot/boot-rack.ts";
@@ -19,7 +19,7 @@ async function rackFor(t: TestContext): Promise<Rack> {
 
 /** An agent's part of it, on a node whose state lies there. */
 function joiningOf(t: TestContext, rack: Rack, state: string) {
-  const head = connectHead(`${rack.base}/node/n1`);
+  const head = rack.connect();
   t.after(() => head.close());
   const members = new Members();
   const lines: string[] = [];
@@ -30,10 +30,8 @@ function joiningOf(t: TestContext, rack: Rack, state: string) {
 
 /** Boots n1 as far as its agent, whose credential is this. */
 async function boot(rack: Rack, credential: string): Promise<void> {
-  const script = await (await fetch(`${rack.base}/boot/52-54-00-00-00-01/script.ipxe`)).text();
-  const overlay = /http\S+\/overlay/.exec(script)?.[0] ?? "";
-  const token = (await (await fetch(overlay)).text()).replace("token=", "");
-  const head = connectHead(`${rack.base}/node/n1`);
+  const token = await rack.bootToken();
+  const head = rack.connect();
   const credentialDigest = createHash("sha256").update(credential).digest("hex");
   assert.equal((await head.post("/credential", token, { credentialDigest })).status, 204);
   head.close();
@@ -80,7 +78,7 @@ test("a node joins after its first report, learns of changes, and is the same me
 
 test("a head that has lost a node's key learns it again, and the node keeps the number of its boot", async (t) => {
   const [first, restored] = [await rackFor(t), await rackFor(t)];
-  const [before, after] = [first, restored].map(({ base }) => connectHead(`${base}/node/n1`));
+  const [before, after] = [first, restored].map((rack) => rack.connect());
   t.after(() => [before, after].forEach((each) => each.close()));
   const head: HeadClient = { ...before };
   const members = new Members();
@@ -140,7 +138,7 @@ test("a head that tells of no cluster is not asked", async (t) => {
 test("a node joins a head of a release that does not know the architecture field", async (t) => {
   const rack = await rackFor(t);
   await boot(rack, "mine");
-  const current = connectHead(`${rack.base}/node/n1`);
+  const current = rack.connect();
   t.after(() => current.close());
   // The release's schema is strict, so it treats that field as this head treats an unknown one.
   const post: typeof current.post = (path, secret, body) =>

@@ -15,10 +15,10 @@ async function scene(t: TestContext, { errno = 0, broken = "", status = 200 } = 
   const end = errno === 0 ? 'printf %s "$line" >loaded' : `echo ${errno}; exit 1`;
   const script = `cd ${directory}; cat <&3 >kernel; cat <&4 >initrd; line=$(cat); ${end}`;
   writeFileSync(program, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-  const bearers: (string | undefined)[] = [];
-  const server = createServer(({ url = "", headers }, response) => {
+  const requested: string[] = [];
+  const server = createServer(({ url = "" }, response) => {
     const name = url.slice(1);
-    bearers.push(headers.authorization);
+    requested.push(name);
     response.writeHead(status, { "content-length": name === broken ? 1000 : name.length });
     if (name === broken) response.write(name, () => response.destroy());
     else response.end(name);
@@ -28,19 +28,17 @@ async function scene(t: TestContext, { errno = 0, broken = "", status = 200 } = 
   const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const urls = { kernel: `${base}/kernel`, initrd: `${base}/initrd`, overlay: `${base}/overlay` };
   return {
-    bearers,
-    load: (availableBytes = 2 ** 30) =>
-      loadKernel({ program, urls, commandLine: "root=x", credential: "secret", availableBytes }),
+    requested,
+    load: (availableBytes = 2 ** 30) => loadKernel({ program, urls, commandLine: "root=x", availableBytes }),
     read: (name: string) => readFileSync(join(directory, name), "latin1"),
     isLoaded: () => existsSync(join(directory, "loaded")),
   };
 }
 
-test("the overlay follows the initrd at a multiple of four bytes, and only its request has the credential", async (t) => {
-  const { load, read, bearers } = await scene(t);
+test("the overlay follows the initrd at a multiple of four bytes", async (t) => {
+  const { load, read } = await scene(t);
   await load();
   assert.deepEqual(["kernel", "initrd", "loaded"].map(read), ["kernel", "initrd\0\0overlay", "root=x"]);
-  assert.deepEqual(bearers, [undefined, undefined, "Bearer secret"]);
 });
 
 for (const broken of ["kernel", "initrd", "overlay"]) {
@@ -56,9 +54,9 @@ test("an error page is not taken for a kernel", async (t) => {
 });
 
 test("a node with too little memory stops before it has filled it", async (t) => {
-  const { load, isLoaded, bearers } = await scene(t);
+  const { load, isLoaded, requested } = await scene(t);
   await assert.rejects(load(2 ** 20), /too little memory/);
-  assert.deepEqual([isLoaded(), bearers.length], [false, 1]);
+  assert.deepEqual([isLoaded(), requested.length], [false, 1]);
 });
 
 test("the kernel's refusals are explained", async (t) => {

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { connectHead } from "../../../../agent/session/head-client.ts";
 import { openBootRack } from "../../../support/netboot/boot-rack.ts";
 import { idleMachine, runSimulatedAgent } from "../../../support/nodes/simulated-agent.ts";
 import { temporaryDirectory } from "../../../support/general/temporary.ts";
@@ -13,7 +12,7 @@ async function bootUntilReport(t: TestContext) {
   const { base, node, credentials, tracker } = rack;
   const token = credentials.tokenOf(node, credentials.beginBoot(node, Date.now()));
   const config = { url: `${base}/node/${node.id}`, node: node.name, token };
-  const http = connectHead(config.url);
+  const http = rack.connect();
   t.after(async () => {
     t.mock.timers.reset();
     http.close();

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { connectHead, type HeadResponse } from "../../../../agent/session/head-client.ts";
+import type { HeadResponse } from "../../../../agent/session/head-client.ts";
 import { connectHeartbeats } from "../../../../agent/session/heartbeat-client.ts";
 import { MemberListClient } from "../../../../agent/membership/member-list.ts";
 import { lostAfterMs, type NodeProblem, type NodeReport } from "../../../../common/contract.ts";
@@ -37,7 +37,7 @@ async function scene(t: TestContext) {
     responses: [] as HeadResponse[],
     lines: [] as string[],
   };
-  const http = connectHead(config.url);
+  const http = head.rack.connect();
   const udp = connectHeartbeats(config.url, 30_000);
   let nowMs = 0;
   let asleep = Promise.withResolvers<() => void>();

@@ -13,7 +13,7 @@ import type {
   NodeProblem,
   NodeReport,
 } from "../../../../common/contract.ts";
-import { connectHead } from "../../../../agent/session/head-client.ts";
+import type { HeadClient } from "../../../../agent/session/head-client.ts";
 import { connectHeartbeats } from "../../../../agent/session/heartbeat-client.ts";
 import { Session } from "../../../../agent/session/session.ts";
 import { FakeHead, type Received } from "../fake-head.ts";
@@ -45,11 +45,11 @@ class TestAgent {
   session: Session;
   #stop = new AbortController();
   #running: Promise<unknown>;
-  #head: ReturnType<typeof connectHead>;
+  #head: HeadClient;
 
   constructor(head: FakeHead, credentialFile: string, token = "boot-token") {
     let nowMs = 0;
-    this.#head = connectHead(head.url);
+    this.#head = head.connect();
     this.session = new Session(
       {
         config: { url: head.url, node: "n001", token },
@@ -456,7 +456,7 @@ describe("head client", timeLimit(60), () => {
     const head = new FakeHead();
     await head.start();
     head.reply = () => "hang";
-    const client = connectHead(head.url);
+    const client = head.connect();
     await assert.rejects(client.post("/report", "s", {}, { limitMs: 50 }), /no response within 50 ms/);
     client.close();
     await head.stop();
@@ -466,7 +466,7 @@ describe("head client", timeLimit(60), () => {
     const head = new FakeHead();
     await head.start();
     head.reply = () => "hang";
-    const client = connectHead(head.url);
+    const client = head.connect();
     const stop = new AbortController();
     const posted = client.post("/report", "s", {}, { signal: stop.signal });
     await head.until((received) => received.length === 1);

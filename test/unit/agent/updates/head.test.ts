@@ -39,10 +39,8 @@ test("the head serves updates only to the key of the node's current boot", async
   const own = (await boot("n1")).access;
   const other = (await boot("n2")).access;
   await downloadUpdate(own, nothing);
-  for (const { credential, key, certificate } of [earlier, other]) {
-    await assert.rejects(downloadUpdate({ ...own, credential }, nothing), /HTTP status 403/);
+  for (const { key, certificate } of [earlier, other]) {
     await assert.rejects(downloadUpdate({ ...own, key, certificate }, nothing));
-    await assert.rejects(downloadUpdate({ ...own, credential: "", key, certificate }, nothing));
   }
   await assert.rejects(downloadUpdate({ ...own, key: "", certificate: "" }, nothing));
 });

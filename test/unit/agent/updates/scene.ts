@@ -74,7 +74,6 @@ export async function updateScene(t: TestContext, config = "") {
     const start = (): Updater =>
       new Updater({
         url: access.url,
-        sendsCredential: false,
         root,
         initrdProblems: join(root, "run/initrd-problems"),
         identity: () => access,
@@ -104,7 +103,7 @@ export async function updateScene(t: TestContext, config = "") {
         existsSync(join(root, path)) ? readFileSync(join(root, path), "utf8") : undefined,
       /** Reports, applies what the head announces, and reports again. */
       sync: async (): Promise<void> => {
-        await updater.announced(credential, await report());
+        await updater.announced(await report());
         await report();
       },
       state: async () => core.liveUpdates.stateOf(node(), core.bootPlans.planOf(node())),

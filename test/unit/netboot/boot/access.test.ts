@@ -30,11 +30,9 @@ async function openScene(t: TestContext) {
   rack.clock.nowMs = () => time.now;
   const events: BootEvent[] = [];
   rack.tracker.subscribe(({ event }) => events.push(event));
-  const http = async (from: string, path: string, bearer?: string, body?: object) => {
-    const headers = { authorization: `Bearer ${bearer}`, "content-type": "application/json" };
-    const method = body === undefined ? "GET" : "POST";
-    const outgoing = request(`${rack.base}/${path}`, { localAddress: from, method, headers, agent: false });
-    const [response] = (await once(outgoing.end(JSON.stringify(body)), "response")) as [IncomingMessage];
+  const http = async (from: string, path: string) => {
+    const outgoing = request(`${rack.base}/${path}`, { localAddress: from, agent: false });
+    const [response] = (await once(outgoing.end(), "response")) as [IncomingMessage];
     return { status: response.statusCode, text: await text(response) };
   };
   const post = async (
@@ -42,10 +40,10 @@ async function openScene(t: TestContext) {
     route: string,
     bearer: string,
     body: object,
-  ): Promise<number | undefined> => (await http(from, `node/n1/${route}`, bearer, body)).status;
+  ): Promise<number | undefined> => (await rack.nodeRequest(`n1/${route}`, bearer, body, from)).status;
   const script = async (from = "127.0.0.1"): Promise<string> => (await http(from, `${own}/script.ipxe`)).text;
   const fetchToken = async (from = "127.0.0.1"): Promise<string> =>
-    (await http(from, overlayIn(await script(from)) ?? assert.fail("no overlay"))).text.replace("token=", "");
+    await rack.tokenFor((await http(from, overlayIn(await script(from)) ?? assert.fail("no overlay"))).text);
   const heartbeat = (from = "127.0.0.1"): Promise<number | undefined> =>
     post(from, "report", "secret", report);
   return {
@@ -165,7 +163,7 @@ test("a boot that began during a short silence cannot replace the node once it r
   await scene.bringUp();
   scene.wait(lostAfterMs);
   const overlay = overlayIn(await scene.script()) ?? "";
-  const token = (await scene.http("127.0.0.1", overlay)).text.replace("token=", "");
+  const token = await scene.tokenFor((await scene.http("127.0.0.1", overlay)).text);
   assert.equal(await scene.heartbeat(), 204);
   assert.equal((await scene.http("127.0.0.1", overlay)).status, 403);
   assert.equal(await scene.post("127.0.0.1", "phase", token, { phase: "stopping" }), 403);

@@ -64,11 +64,13 @@ test("a superseded boot is rejected, also after a restart once the head has seen
   const token = first.tokenOf(node, old);
   const newer = first.beginBoot(node, 1000);
   assert.equal(first.stateOfBoot(node, old), "unknown");
+  assert.equal(first.prove(node, token), "boot-token", "until the newer boot has its token");
+  const newerToken = first.tokenOf(node, newer);
   assert.equal(first.prove(node, token), "nothing");
   assert.equal(await first.exchange(node, token, "thief"), false);
 
   const killed = await head(on);
-  assert.equal(killed.stateOfBoot(node, newer), "current");
+  assert.equal(killed.prove(node, newerToken), "boot-token");
   assert.equal(killed.stateOfBoot(node, old), "unknown");
 
   await first.flush();
@@ -135,6 +137,7 @@ test("a boot that starts during a token exchange becomes the current one, in mem
     "mine",
   );
   const newer = credentials.beginBoot(node, 2000);
+  credentials.tokenOf(node, newer);
   await Promise.all([spending, credentials.flush()]);
   await credentials.flush();
   assert.equal(on.rows.get(node.id)?.bootNonce, newer);
@@ -147,6 +150,7 @@ test("a failed write of boot IDs is reported and retried", async () => {
   const credentials = new Credentials(on.store, { ...silentLog, error: (fields) => told.push(fields) });
   await credentials.load();
   const number = credentials.beginBoot(node, 1000);
+  credentials.tokenOf(node, number);
   on.state.full = true;
   await credentials.flush();
   assert.equal(told.length, 1);
@@ -158,7 +162,10 @@ test("a failed write of boot IDs is reported and retried", async () => {
 test("thousands of boots are saved in one write", async () => {
   const on = disk();
   const credentials = await head(on);
-  for (let id = 1; id <= 5000; id += 1) credentials.beginBoot({ ...node, id: id % 500 }, id);
+  for (let id = 1; id <= 5000; id += 1) {
+    const each = { ...node, id: id % 500 };
+    credentials.tokenOf(each, credentials.beginBoot(each, id));
+  }
   await credentials.flush();
   assert.equal(on.state.saves, 1);
   assert.equal(on.rows.size, 500);

@@ -27,7 +27,7 @@ function writeStore(store: string): void {
     const rootFile = {
       squashfsBytes: size * gib,
       verity: { rootHash: version.slice(-1).repeat(64), dataBytes: size * gib - 2 ** 28 },
-      initrdFeatures: ["root-file", "root-disk"],
+      initrdFeatures: ["root-file", "root-disk", "tls"],
       system: { networkRenderer: "networkd", timeService: "timesyncd", ssh: true, selinux: false },
     };
     writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, "utf8")), ...rootFile }));

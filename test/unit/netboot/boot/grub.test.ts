@@ -64,7 +64,7 @@ test("a node's script has its file paths in GRUB syntax, and quotes special char
   ].map((match) => match[1]);
   assert.match((await open(kernel)) ?? "", /vmlinuz$/);
   assert.match((await open(initrd)) ?? "", /initrd\.img$/);
-  assert.match((await open(overlay)) ?? "", /^token=/);
+  assert.match((await open(overlay)) ?? "", /^boot=/);
   for (const path of [kernel, initrd, overlay]) fetched(path, 5, 7);
   assert.deepEqual(
     events.map((event) => ("via" in event ? `${event.kind} ${event.via}` : event.kind)),

@@ -21,7 +21,7 @@ const urlsIn = (script: string): string[] =>
 /** Gives the rack's image an initrd that the head can cut down, and returns the steps of a node's life. */
 function lifeOf(rack: Rack, features = ["small"]) {
   writeFileSync(rack.image.initrd, wholeInitrd());
-  rack.images.set("debian-13", { ...rack.image, initrdFeatures: features });
+  rack.images.set("debian-13", { ...rack.image, initrdFeatures: ["tls", ...features] });
   const script = async (mac = "52-54-00-00-00-01"): Promise<string[]> =>
     urlsIn(await (await fetch(`${rack.base}/boot/${mac}/script.ipxe`)).text());
   const load = async ([, initrd = "", overlay = ""]: readonly string[]): Promise<string> => {
@@ -102,7 +102,11 @@ test("after two failures in a row without a change, only a new image version get
   assert.equal(await boot(), "whole");
   assert.match(why(), /gets the whole initrd of debian-13@20260101-00000000, because .* failed repeatedly/);
   report();
-  rack.images.set("debian-13", { ...rack.image, version: "20260102-00000000", initrdFeatures: ["small"] });
+  rack.images.set("debian-13", {
+    ...rack.image,
+    version: "20260102-00000000",
+    initrdFeatures: ["tls", "small"],
+  });
   assert.equal(await boot(), "bnx2x");
 });
 
@@ -138,7 +142,7 @@ test("the whole initrd is sent if the head, the image, the agent or the argument
   const { rack, boot } = await knownNode(t);
   rack.images.set("debian-13", {
     ...rack.image,
-    initrdFeatures: ["small"],
+    initrdFeatures: ["tls", "small"],
     kernelArguments: ["rd.driver.pre=tg3"],
   });
   assert.equal(await boot(), "whole");

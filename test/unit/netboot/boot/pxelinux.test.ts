@@ -43,7 +43,7 @@ test("a PXELINUX from another server is identified by its MAC and uses TFTP for 
     urls.join(" "),
   );
   const files = await Promise.all(urls.map((url) => open(pathOf(url))));
-  assert.match(files.join(" "), /vmlinuz file .*initrd\.img token=/);
+  assert.match(files.join(" "), /vmlinuz file .*initrd\.img boot=/);
   for (const url of urls) fetched(pathOf(url), 5, 7);
   assert.deepEqual(
     events.map((event) => ("via" in event ? `${event.kind} ${event.via}` : event.kind)),

@@ -57,7 +57,7 @@ test("a boot through the cache has a complete timeline and releases its download
   assert.equal(rack.bootQueue.counters().loading, 1);
   const bodies = [];
   for (const url of urls.slice(0, 3)) bodies.push(await (await fetch(url)).text());
-  assert.match(bodies[2] ?? "", /^token=/);
+  assert.match(bodies[2] ?? "", /^boot=/);
   await until("the slot is free", () => rack.bootQueue.counters().loading === 0);
 
   await rack.tracker.flush();

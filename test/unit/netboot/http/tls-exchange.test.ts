@@ -27,11 +27,13 @@ const textAt = async (url: string): Promise<string> => (await fetch(url)).text()
 async function openHead(t: TestContext, state?: string) {
   const rack = await openBootRack(t, state);
   t.after(rack.close);
-  rack.images.set("debian-13", { ...rack.image, initrdFeatures: ["tls"] });
   const url = `${rack.base}/node/n1`;
   const secure = connectHead(url, () => rack.registry.authorityCertificate());
-  const plain = connectHead(url);
-  for (const client of [secure, plain]) t.after(client.close);
+  t.after(secure.close);
+  const plain = async (path: string, bearer: string): Promise<number> => {
+    const headers = { authorization: `Bearer ${bearer}`, "content-type": "application/json" };
+    return (await fetch(url + path, { method: "POST", headers, body: '{"phase":"starting"}' })).status;
+  };
   const script = (): Promise<string> => textAt(`${rack.base}/boot/52-54-00-00-00-01/script.ipxe`);
   /** Does what the loader does, and returns the boot ID. */
   const load = async (): Promise<string> =>
@@ -59,7 +61,7 @@ test("a boot ID gets the private part only over TLS, and only until the boot tok
   const { secure, plain, load, boot } = await openHead(t);
   const superseded = await load();
   assert.match(superseded, /^[0-9a-f]{40}$/);
-  assert.equal((await plain.post("/overlay", superseded, {})).status, 403);
+  assert.equal(await plain("/overlay", superseded), 403);
   const used = await boot("mine");
   for (const bearer of [superseded, used, "mine", "0".repeat(40)])
     assert.equal((await secure.post("/overlay", bearer, {})).status, 403, bearer);
@@ -68,7 +70,7 @@ test("a boot ID gets the private part only over TLS, and only until the boot tok
 test("a boot ID permits the initrd's phase reports and nothing else", async (t) => {
   const { secure, plain, load, tracker, node } = await openHead(t);
   const bootId = await load();
-  assert.equal((await plain.post("/phase", bootId, { phase: "starting" })).status, 403);
+  assert.equal(await plain("/phase", bootId), 403);
   assert.equal((await secure.post("/phase", bootId, { phase: "starting" })).status, 204);
   const refused = {
     "/phase": { phase: "up" },
@@ -83,22 +85,60 @@ test("a boot ID permits the initrd's phase reports and nothing else", async (t) 
   assert.equal(tracker.stateOf(node).phase, "starting");
 });
 
-test("a node that has used TLS gets nothing in plain text, also from a restarted head", async (t) => {
-  settableClock(t);
-  const first = await openHead(t);
-  await first.boot("mine");
-  assert.equal((await first.plain.get("/members", "mine")).status, 403);
-  assert.equal((await first.secure.get("/members", "mine")).status, 200);
-  await first.secure.post("/phase", "mine", { phase: "stopping" });
-  const overlay = new URL(/http\S+\/overlay/.exec(await first.script())?.[0] ?? "").pathname;
-  await first.close();
+test("neither a boot token nor a credential is accepted in plain text", async (t) => {
+  const head = await openHead(t);
+  assert.equal(await head.plain("/phase", await head.bootToken()), 403);
+  await head.boot("mine");
+  assert.equal(await head.plain("/phase", "mine"), 403);
+  assert.equal(head.tracker.stateOf(head.node).phase, "up");
+});
 
-  // This head does not know which image version the script has named.
-  const second = await openHead(t, first.state);
-  second.images.set("debian-13", second.image);
-  const response = await fetch(second.base + overlay);
-  assert.deepEqual([response.status, await response.text()], [403, "this node must use TLS\n"]);
-  assert.match(await second.script(), /this node must use TLS, but its image was built without it/);
+test("a request for secrets needs a privileged port, unless it comes from a NAT gateway", async (t) => {
+  const { addresses, node, load, nodeRequest, tracker, access } = await openHead(t);
+  const bootId = await load();
+  const own = "127.0.0.2";
+  addresses.confirm(node, own);
+  for (const path of ["overlay", "tpm-challenge"]) {
+    const response = await nodeRequest(`n1/${path}`, bootId, { report: { phase: "root" } }, own);
+    assert.equal(response.status, 403, path);
+    assert.match(await response.text(), /port below 1024/);
+  }
+  assert.equal(tracker.stateOf(node).phase, "overlay");
+  access.requirePrivilege(node, own, 1023);
+  assert.throws(() => access.requirePrivilege(node, own, 1024), { code: "forbidden" });
+
+  const token = (await (await nodeRequest("n1/overlay", bootId, {})).text()).replace("token=", "");
+  const exchange = await nodeRequest(
+    "n1/credential",
+    token,
+    { credentialDigest: hash("sha256", "mine") },
+    own,
+  );
+  assert.equal(exchange.status, 204);
+  assert.equal((await nodeRequest("n1/report", "mine", report, own)).status, 204);
+});
+
+test("a user who poses as the loader does not invalidate the token of the running boot", async (t) => {
+  const { secure, bootToken, load } = await openHead(t);
+  const token = await bootToken();
+  await load();
+  assert.equal(
+    (await secure.post("/credential", token, { credentialDigest: hash("sha256", "mine") })).status,
+    204,
+  );
+});
+
+test("no boot starts while the node reports that it waits", async (t) => {
+  settableClock(t);
+  const { secure, bootToken, script } = await openHead(t);
+  const token = await bootToken();
+  await secure.post("/phase", token, { phase: "waiting", message: "a check" });
+  assert.match(await script(), /still sending reports/);
+  t.mock.timers.tick(lostAfterMs);
+  assert.match(await script(), /n1 is booting/);
+  await secure.post("/phase", token, { phase: "waiting", message: "a check" });
+  await secure.post("/phase", token, { phase: "stopping" });
+  assert.match(await script(), /n1 is booting/);
 });
 
 test("after kexec, the private part waits until the previous system has been silent", async (t) => {
@@ -114,12 +154,12 @@ test("after kexec, the private part waits until the previous system has been sil
   assert.match((await head.secure.post("/overlay", bootId, {})).body, /^token=/);
 });
 
-test("a node that has used TLS does not load an image without it by kexec", async (t) => {
+test("a node does not load an image without TLS by kexec", async (t) => {
   const head = await openHead(t);
   await head.boot("old");
-  head.images.set("debian-13", head.image);
+  head.images.set("debian-13", { ...head.image, initrdFeatures: [] });
   assert.deepEqual(await head.orderFastReboot("old"), { kind: "firmware" });
-  assert.match(head.jobRules.fallbackOf(head.node.id) ?? "", /built without TLS/);
+  assert.match(head.jobRules.fallbackOf(head.node.id) ?? "", /too old to boot/);
 });
 
 test("the head is no proxy, and sends no boot files over TLS", async (t) => {

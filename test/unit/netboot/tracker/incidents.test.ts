@@ -35,11 +35,7 @@ async function scene(t: TestContext) {
     for (const kind of ["starting", "root", "up"] as const) event(kind);
   };
   const post = (bearer: string, body: object): Promise<Response> =>
-    fetch(`${rack.base}/node/${node.id}/incidents`, {
-      method: "POST",
-      headers: { authorization: `Bearer ${bearer}`, "content-type": "application/json" },
-      body: JSON.stringify(body),
-    });
+    rack.nodeRequest(`${node.id}/incidents`, bearer, body);
   boot();
   return {
     time,

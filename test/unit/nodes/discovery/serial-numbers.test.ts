@@ -162,7 +162,7 @@ test("a node that has had a machine gets another only from an administrator, and
   );
   await core.identities.enrol([[core.directory.byName("n1"), "a".repeat(64)]]);
   assert.match((await discover({ apply: true, replace: true })).join(), /has an enrolled TPM/);
-  await core.exchanges.recordTls(core.directory.byName("n1"));
+  await core.bootedNodes.add(core.directory.byName("n1"));
   await run("rollback", "1", "--yes");
   assert.deepEqual(macsOf("n1"), [macOf(1), macOf(2)], "a rollback keeps the machine of a first boot");
   await core.identities.enrol([[core.directory.byName("n1"), undefined]]);

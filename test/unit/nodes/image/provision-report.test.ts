@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { temporaryDirectory } from "../../../support/general/temporary.ts";
+import { acceptNodeTls, testAuthority } from "../../../support/netboot/tls-server.ts";
 
 const script = join(import.meta.dirname, "../../../../images/common/dracut/96provision/provision-report.sh");
 
@@ -18,13 +19,15 @@ test("a report sets the machine's clock by the head's where it is far off, and n
     request.on("data", (chunk: Buffer) => reports.push(`${request.url} ${chunk.toString()}`));
     request.on("end", () => response.writeHead(204, { date }).end());
   });
+  acceptNodeTls(server);
+  writeFileSync(join(directory, "authority.pem"), testAuthority());
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   t.after(() => server.close());
   const { port } = server.address() as AddressInfo;
   writeFileSync(
     join(directory, "boot.env"),
-    `PROVISION_URL=http://127.0.0.1:${port}/node/n1\nPROVISION_TOKEN=x\n`,
+    `PROVISION_URL=http://127.0.0.1:${port}/node/n1\nPROVISION_TOKEN=x\nPROVISION_AUTHORITY=${directory}/authority.pem\n`,
   );
   // This machine's clock stays as it is.
   const set = join(directory, "set");

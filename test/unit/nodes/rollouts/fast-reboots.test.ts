@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { lostAfterMs } from "../../../../common/contract.ts";
 import { test, type TestContext } from "node:test";
 import type { NextBoot } from "../../../../common/next-boot.ts";
 import type { JobRulesChange } from "../../../../server/state/model/job-rule-request.ts";
@@ -21,15 +22,11 @@ async function openHead(t: TestContext, state?: string, options?: Options) {
   const rack = await openBootRack(t, state, options);
   t.after(rack.close);
   const post = (path: string, bearer: string, body: object): Promise<Response> =>
-    fetch(`${rack.base}/node/n1/${path}`, {
-      method: "POST",
-      headers: { authorization: `Bearer ${bearer}`, "content-type": "application/json" },
-      body: JSON.stringify(body),
-    });
+    rack.nodeRequest(`n1/${path}`, bearer, body);
   const script = (): Promise<string> => textAt(`${rack.base}/boot/52-54-00-00-00-01/script.ipxe`);
   const logIn = async (overlay: string, credential: string): Promise<void> => {
     const credentialDigest = createHash("sha256").update(credential).digest("hex");
-    assert.equal((await post("credential", overlay.replace("token=", ""), { credentialDigest })).status, 204);
+    assert.equal((await post("credential", await rack.tokenFor(overlay), { credentialDigest })).status, 204);
     assert.equal((await post("report", credential, report)).status, 204);
   };
   const nextBoot = async (more = {}): Promise<NextBoot> =>
@@ -56,7 +53,7 @@ async function openHead(t: TestContext, state?: string, options?: Options) {
       assert.ok(next.kind === "kexec" && next.sources[0]);
       const [urls] = next.sources;
       for (const url of [urls.kernel, urls.initrd]) await textAt(url);
-      const overlay = await (await fetch(urls.overlay, { headers: { authorization: "Bearer old" } })).text();
+      const overlay = await textAt(urls.overlay);
       return { urls, overlay, commandLine: next.commandLine };
     },
   };
@@ -84,6 +81,7 @@ test("a boot by kexec has its own timeline and token, and the arguments of a loa
   await head.post("report", "old", report);
   assert.equal(head.phase(), "overlay", "a report of the previous system does not finish the new boot");
   await head.post("phase", "old", { phase: "stopping" });
+  t.mock.timers.tick(lostAfterMs);
   await head.logIn(overlay, "new");
 
   const { bootId = 0 } = head.tracker.stateOf(head.node);
@@ -98,14 +96,13 @@ test("a boot by kexec has its own timeline and token, and the arguments of a loa
 test("a client at the node's address gets nothing without the credential, even after a restart of the head", async (t) => {
   const head = await ordered(t);
   assert.equal((await head.post("next-boot", "wrong", { architecture: "amd64" })).status, 403);
-  const { urls } = await head.load();
+  const { overlay } = await head.load();
   for (let seconds = 0; seconds < 30; seconds += 2) {
     t.mock.timers.tick(2000);
     await head.post("report", "old", report);
   }
   assert.match(await head.script(), /still sending reports/);
-  assert.equal((await fetch(urls.overlay)).status, 403);
-  assert.equal((await fetch(urls.overlay, { headers: { authorization: "Bearer wrong" } })).status, 403);
+  assert.equal((await head.post("overlay", overlay.replace("boot=", ""), {})).status, 503);
   await head.close();
   const restarted = await openHead(t, head.state);
   assert.match(await restarted.script(), /still sending reports/);
@@ -190,7 +187,7 @@ for (const [name, state, reports, expected] of [
     const head = await ordered(t, { power: { driverOf: () => "ipmi", status: async () => result, change } });
     const { overlay } = await head.load();
     await head.post("phase", "old", { phase: "stopping" });
-    if (reports) await head.post("phase", overlay.replace("token=", ""), { phase: "starting" });
+    if (reports) await head.post("phase", overlay.replace("boot=", ""), { phase: "starting" });
     for (const [ms, count] of [
       [kexecPatienceMs, 0],
       [1, expected],
@@ -206,7 +203,9 @@ for (const [name, state, reports, expected] of [
 
 test("a node can boot again if the clock is set back after its fast reboot", async (t) => {
   const head = await ordered(t);
-  await head.logIn((await head.load()).overlay, "new");
+  const { overlay } = await head.load();
+  t.mock.timers.tick(lostAfterMs);
+  await head.logIn(overlay, "new");
   t.mock.timers.tick(60_000);
   await head.setClock(-7_200_000);
   await head.post("phase", "new", { phase: "stopping" });

@@ -78,15 +78,6 @@ test("the setting tpm.fingerprint overrides an enrolment, and `why` then suggest
   assert.equal((await core.useCases.identities.enrol({ range: "n3", forget: true })).failed.length, 1);
 });
 
-test("a node that needs its TPM may not boot without TLS, even with allowPlainBoot", async (t) => {
-  const { core, run, nodeOf } = await headWithApproval(t);
-  await run("set-node", "all", "--setting", "allowPlainBoot=true");
-  assert.match(core.exchanges.plainTextRefusal(nodeOf("n1")) ?? "", /needs its TPM/);
-  assert.equal(core.exchanges.plainTextRefusal(nodeOf("n3")), undefined);
-  await run("tpm", "enroll", "n3", "--fingerprint", fingerprints.ecc);
-  assert.match(core.exchanges.plainTextRefusal(nodeOf("n3")) ?? "", /needs its TPM/);
-});
-
 test("list-nodes, show-node, doctor and the dashboard show how each node is identified", async (t) => {
   const { core, run, present } = await headWithApproval(t);
   await run("tpm", "enroll", "n1", "--fingerprint", fingerprints.ecc);

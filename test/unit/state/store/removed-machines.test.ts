@@ -18,7 +18,7 @@ async function bootAndRemove(core: Core): Promise<void> {
   const node = core.directory.byName("n1");
   const token = credentials.tokenOf(node, credentials.beginBoot(node, Date.now()));
   await credentials.exchange(node, token, digest);
-  await core.exchanges.recordTls(node);
+  await core.bootedNodes.add(node);
   await useCases.identities.enrol({ range: "n1", fingerprint: `ecc:${"5a".repeat(32)}` });
   const pem = publicKey.export({ type: "spki", format: "pem" });
   await core.registry.certify(node, { publicKey: pem, credentialDigest: digest, nowMs: Date.now() });
@@ -55,7 +55,7 @@ function stateOf(core: Core) {
     proof: core.credentials.prove(node, credential),
     holdsKey: core.registry.holdsKey(node.id, digest, publicKey),
     needsTpm: core.identities.needsTpm(node),
-    usedTls: core.exchanges.hasUsedTls(node),
+    hasBooted: core.bootedNodes.has(node),
     image: core.tracker.bootFactsOf(node).image,
     phase: core.tracker.stateOf(node).phase,
     wipe: core.wipeOrders.pending(node.id),
@@ -69,7 +69,7 @@ const resumed = {
   phase: "lost",
   proof: "credential",
   holdsKey: true,
-  usedTls: true,
+  hasBooted: true,
   needsTpm: true,
   image: "debian-13@1",
 };
@@ -103,7 +103,7 @@ test("a machine that is added again keeps its drain and expected hardware, but i
     phase: "new",
     proof: "nothing",
     holdsKey: false,
-    usedTls: false,
+    hasBooted: false,
     needsTpm: false,
     image: undefined,
   };

@@ -214,8 +214,7 @@ test("the manual names each key in which a Vagrant head differs from that of ini
     if (stringify(own[key]) !== stringify(ofInit[key])) assert.ok(table.includes(`| \`${key}`), key);
   const {
     accounts,
-    requireTls,
     networkServices: { dns, logs, nat },
   } = vagrantConfig();
-  assert.deepEqual([accounts.enabled, requireTls, dns, logs, nat], [true, true, true, true, false]);
+  assert.deepEqual([accounts.enabled, dns, logs, nat], [true, true, true, false]);
 });

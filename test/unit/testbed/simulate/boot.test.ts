@@ -19,9 +19,20 @@ const archive = newcArchive([
     kind: "file",
     path: "/provision/boot.env",
     mode: 0o600,
-    content: Buffer.from("PROVISION_URL='http://10.77.0.1:8080/node/n001'\nPROVISION_TOKEN=t0ken\n"),
+    content: Buffer.from(
+      "PROVISION_URL='http://10.77.0.1:8080/node/n001'\nPROVISION_TOKEN=b00t\nPROVISION_AUTHORITY=/provision/authority.pem\n",
+    ),
   },
-  { kind: "file", path: "/provision/root/etc/hostname", mode: 0o644, content: Buffer.from("n001\n") },
+  { kind: "file", path: "/provision/authority.pem", mode: 0o644, content: Buffer.from("PEM") },
+]).subarray();
+
+const privatePart = newcArchive([
+  {
+    kind: "file",
+    path: "/provision/root/etc/provision/agent.json",
+    mode: 0o600,
+    content: Buffer.from('{ "token": "t0ken" }'),
+  },
 ]).subarray();
 
 const script = `#!ipxe
@@ -64,7 +75,9 @@ class Head {
     if (changed !== undefined) return changed;
     if (method === "POST") {
       this.posts.push(`${path} ${effect.request.headers["Authorization"]} ${effect.request.body}`);
-      return textReply("", 204);
+      if (!path.endsWith("/overlay")) return textReply("", 204);
+      assert.ok(effect.request.isFromInitrd);
+      return { kind: "http", status: 200, bytes: privatePart.length, body: privatePart };
     }
     if (path.endsWith("script.ipxe")) return textReply(script);
     if (path === "/o") {
@@ -104,14 +117,14 @@ for (const firmware of ["bios", "uefi", "http"] as const) {
     assert.equal(outcome.failure, undefined);
     assert.deepEqual([...new Set(reached)], [...walkPhases]);
     assert.deepEqual(Object.keys(outcome.phaseMs).toSorted(), [...walkPhases].toSorted());
-    // Reports use the boot token until the credential exchange, and the credential afterwards.
+    // The initrd uses the boot ID. The agent exchanges the boot token for its credential.
     assert.deepEqual(
       head.posts.map((post) =>
         /^(\S+ Bearer \S+) .*?"(?:phase":"(\w+)|(\w+))/.exec(post)?.slice(1).join(" ").trim(),
       ),
       [
-        "/node/n001/phase Bearer t0ken starting",
-        "/node/n001/phase Bearer t0ken root",
+        "/node/n001/phase Bearer b00t starting",
+        "/node/n001/overlay Bearer b00t  report",
         "/node/n001/credential Bearer t0ken  credentialDigest",
         `/node/n001/phase Bearer ${"c".repeat(64)} up`,
         `/node/n001/report Bearer ${"c".repeat(64)}  uptimeSeconds`,
@@ -160,10 +173,14 @@ test("an overlay archive is accepted only if it is complete and contains boot.en
     files.map(({ path, mode }) => [path, mode]),
     [
       ["/provision/boot.env", 0o600],
-      ["/provision/root/etc/hostname", 0o644],
+      ["/provision/authority.pem", 0o644],
     ],
   );
-  assert.deepEqual(bootEnvironment(files), { url: "http://10.77.0.1:8080/node/n001", token: "t0ken" });
+  assert.deepEqual(bootEnvironment(files), {
+    url: "http://10.77.0.1:8080/node/n001",
+    token: "b00t",
+    authority: "PEM",
+  });
   assert.throws(() => bootEnvironment(files.slice(1)), /no \/provision\/boot.env/);
   const end = Buffer.from(archive).indexOf("TRAILER!!!") - 110;
   for (let length = 0; length <= end; length += 1) {

@@ -34,16 +34,12 @@ async function beginBoot(rack: Rack, mac = "52-54-00-00-00-01") {
 const digest = (text: string): string => createHash("sha256").update(text).digest("hex");
 
 function post(rack: Rack, path: string, bearer: string, body: object): Promise<Response> {
-  return fetch(`${rack.base}/node/${path}`, {
-    method: "POST",
-    headers: { authorization: `Bearer ${bearer}`, "content-type": "application/json" },
-    body: JSON.stringify(body),
-  });
+  return rack.nodeRequest(path, bearer, body);
 }
 
-async function bootToken(rack: Rack, mac?: string): Promise<string> {
+async function bootToken(rack: Rack, mac?: string, name?: string): Promise<string> {
   const { overlay } = await beginBoot(rack, mac);
-  return (await (await fetch(overlay)).text()).replace("token=", "");
+  return await rack.tokenFor(await (await fetch(overlay)).text(), name);
 }
 
 const report = {
@@ -281,7 +277,7 @@ test("kill -9 between script and kernel: the next head goes on with the boot, an
   await first.kill();
   const second = await openBootRack(t, first.state);
   assert.equal((await fetch(second.base + kernel)).status, 200);
-  const token = (await (await fetch(second.base + overlay)).text()).replace("token=", "");
+  const token = await second.tokenFor(await (await fetch(second.base + overlay)).text());
   await second.kill();
   const third = await openBootRack(t, first.state);
   t.after(third.close);
@@ -377,7 +373,7 @@ test("a node with a stored numeric name reports under it, although that is anoth
   await rack.inventory.addNodes({ range: "n2", macs: ["52:54:00:00:00:02"], ip: "10.0.1.12" });
   // Only an earlier release can have stored such a name.
   rack.directory.apply([{ ...(rack.directory.byName("n2") ?? assert.fail()), name: range }]);
-  const token = await bootToken(rack, "52-54-00-00-00-02");
+  const token = await bootToken(rack, "52-54-00-00-00-02", range);
   const asked = { credentialDigest: digest("mine") };
   assert.equal((await post(rack, `${range}/credential`, token, asked)).status, 204);
   assert.equal((await post(rack, `${range}/report`, "mine", report)).status, 204);
@@ -388,7 +384,7 @@ test("a node with a stored numeric name reports under it, although that is anoth
 test("once a node has its credential nobody else is given that boot's files", async (t) => {
   const rack = await rackFor(t);
   const { overlay } = await beginBoot(rack);
-  const token = (await (await fetch(overlay)).text()).replace("token=", "");
+  const token = await rack.tokenFor(await (await fetch(overlay)).text());
   await post(rack, "n1/credential", token, { credentialDigest: digest("mine") });
   assert.equal((await fetch(overlay)).status, 403);
 });
@@ -396,8 +392,8 @@ test("once a node has its credential nobody else is given that boot's files", as
 test("a boot that was begun again makes the first one's files and token void", async (t) => {
   const rack = await rackFor(t);
   const { overlay, kernel } = await beginBoot(rack);
-  const old = (await (await fetch(overlay)).text()).replace("token=", "");
-  await beginBoot(rack);
+  const old = await rack.tokenFor(await (await fetch(overlay)).text());
+  await bootToken(rack);
   assert.equal((await fetch(kernel)).status, 404);
   assert.equal((await post(rack, "n1/credential", old, { credentialDigest: digest("mine") })).status, 403);
 });
@@ -406,10 +402,10 @@ test("tokens and credentials outlive the head, and the token of a boot is the sa
   const first = await openBootRack(t);
   const { overlay } = await beginBoot(first);
   const path = new URL(overlay).pathname;
-  const token = (await (await fetch(overlay)).text()).replace("token=", "");
+  const token = await first.tokenFor(await (await fetch(overlay)).text());
   await first.close();
   const second = await openBootRack(t, first.state);
-  assert.equal((await (await fetch(second.base + path)).text()).replace("token=", ""), token);
+  assert.equal(await second.tokenFor(await (await fetch(second.base + path)).text()), token);
   assert.equal(
     (await post(second, "n1/credential", token, { credentialDigest: digest("mine") })).status,
     204,
@@ -458,9 +454,7 @@ test("phases of the initrd are taken with the boot token and say when and why", 
 test("a body that is broken or too large is refused as such", async (t) => {
   const rack = await rackFor(t);
   const token = await bootToken(rack);
-  const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
-  const send = (body: string): Promise<Response> =>
-    fetch(`${rack.base}/node/n1/phase`, { method: "POST", headers, body });
+  const send = (body: string): Promise<Response> => rack.nodeRequest("n1/phase", token, body);
   assert.equal((await send("{")).status, 400);
   const large = await send(JSON.stringify({ phase: "failed", message: "x".repeat(400_000) }));
   assert.equal(large.status, 400);

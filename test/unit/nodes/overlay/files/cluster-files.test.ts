@@ -38,6 +38,7 @@ test("files that all nodes get alike are made once, and anew when the inventory,
         head: { name: "head", address: "10.0.1.254" as never, domain, url: "http://10.0.1.254:8080" },
         authorizedKeys: [],
         token: "token",
+        tls: { bootId: "0", authority: "" },
         programs: {
           agent: new Uint8Array(),
           storage: new Uint8Array(),

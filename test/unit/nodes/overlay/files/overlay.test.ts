@@ -63,6 +63,7 @@ function inputOf(changes: Partial<OverlayInput> = {}): OverlayInput {
     head: { name: "pc1", address: "10.0.1.1" as Ipv4, domain: "rack.example", url: "http://10.0.1.1:8080" },
     authorizedKeys: ["ssh-ed25519 AAAAone admin@desk", 'from="10.0.0.0/8" ssh-rsa AAAAtwo other'],
     token: "it's a token",
+    tls: { bootId: "it's a boot ID", authority: "PEM\n" },
     programs: {
       agent: Buffer.from("// agent\n"),
       storage: Buffer.from("// storage\n"),
@@ -158,7 +159,6 @@ describe("files of a node", () => {
       ({ place, path, mode, secret }) => `${place} ${mode.toString(8)} ${path}${secret ? " secret" : ""}`,
     );
     assert.deepEqual(table, [
-      "initrd 600 /provision/boot.env secret",
       "root 644 /etc/hostname",
       "root 644 /etc/hosts",
       "root 444 /etc/machine-id",
@@ -170,6 +170,9 @@ describe("files of a node", () => {
       "root 644 /etc/ssh/sshd_config.d/+provision.conf",
       "root 644 /etc/ssh/sshd_config.d/provision.conf",
       "root 644 /etc/ssh/sshd_config.d/zz-provision.conf",
+      "initrd 644 /provision/boot.env",
+      "initrd 644 /provision/authority.pem",
+      "root 644 /etc/provision/authority.pem",
       "root 600 /etc/ssh/ssh_host_ed25519_key secret",
       "root 644 /etc/ssh/ssh_host_ed25519_key.pub",
       "root 644 /usr/lib/provision/agent.mjs",
@@ -280,7 +283,7 @@ describe("files of a node", () => {
   for (const { path, content } of overlayFiles(templates, inputOf())) {
     // The programs, the keys and the fixed systemd files come from no template.
     if (
-      /^\/usr\/lib\/(?:systemd|tmpfiles|provision\/keep-job-files)|\.mjs$|ssh_host_|\/(?:mexec|mps|mkill|mpmake|mpcc|mpmake\/sh)$/.test(
+      /^\/usr\/lib\/(?:systemd|tmpfiles|provision\/keep-job-files)|\.(?:mjs|pem)$|ssh_host_|\/(?:mexec|mps|mkill|mpmake|mpcc|mpmake\/sh)$/.test(
         path,
       )
     )
@@ -303,9 +306,15 @@ describe("files of a node", () => {
     const token = fc.string({ minLength: 1 }).filter((text) => !/[\n\r\0]/.test(text));
     fc.assert(
       fc.property(token, (token) => {
-        const input = inputOf({ token });
+        const input = inputOf({ token, tls: { bootId: token, authority: "" } });
         const agent = JSON.parse(textOf(input, "/etc/provision/agent.json")) as Record<string, string>;
-        assert.deepEqual(agent, { url: "http://10.0.1.1:8080/node/2", node: "n002", token, ports: [] });
+        assert.deepEqual(agent, {
+          url: "http://10.0.1.1:8080/node/2",
+          node: "n002",
+          token,
+          tls: true,
+          ports: [],
+        });
         const script = `${textOf(input, "/provision/boot.env")}printf '%s\\0%s' "$PROVISION_URL" "$PROVISION_TOKEN"`;
         const printed = execFileSync("sh", { input: script, encoding: "utf8" });
         assert.equal(printed, `http://10.0.1.1:8080/node/2\0${token}`);
@@ -375,10 +384,10 @@ describe("files of a node", () => {
   });
 
   it("fail with the template's file and line when a template asks for what there is not", () => {
-    writeFileSync(join(scratch, "boot.env.hbs"), "A=1\nB={{shell tokken}}\n");
+    writeFileSync(join(scratch, "hostname.hbs"), "A=1\nB={{shell tokken}}\n");
     assert.throws(() => overlayFiles(createTemplates(scratch, "templates/node"), inputOf()), {
       code: "invalid",
-      errors: [{ source: "templates/node/boot.env.hbs:2", path: [], message: 'undefined variable "tokken"' }],
+      errors: [{ source: "templates/node/hostname.hbs:2", path: [], message: 'undefined variable "tokken"' }],
     });
   });
 });
@@ -427,7 +436,7 @@ describe("overlay archive", () => {
     });
     const modeOf = (path: string): string => (statSync(join(cwd, path)).mode & 0o7777).toString(8);
     assert.equal(modeOf("provision"), "700");
-    assert.equal(modeOf("provision/boot.env"), "600");
+    assert.equal(modeOf("provision/root/etc/provision/agent.json"), "600");
     assert.equal(modeOf("provision/root/root/.ssh"), "700");
     assert.equal(modeOf("provision/root/root/.ssh/authorized_keys"), "600");
     assert.equal(modeOf("provision/root/etc/ssh/ssh_host_ed25519_key"), "600");

@@ -1,0 +1,38 @@
+import { type Kysely, sql } from "kysely";
+import { orUndefined } from "../../../base/lib/errors.ts";
+import { beforeText, parseBefore } from "../history-text.ts";
+import type { Tables } from "../tables.ts";
+
+const key = "allowPlainBoot";
+
+/** Removes the setting `allowPlainBoot` from nodes and groups, and from the former values that a rollback restores. */
+export async function up(db: Kysely<Tables>): Promise<void> {
+  for (const table of ["nodes", "groups"] as const)
+    await db
+      .updateTable(table)
+      .set({ settings: sql`json_remove(settings, ${`$.${key}`})` })
+      .where("settings", "like", `%"${key}":%`)
+      .execute();
+  const entries = db
+    .selectFrom("history")
+    .select(["number", "before"])
+    .where("before", "like", `%"${key}":%`);
+  for (const { number, before: text } of await entries.execute()) {
+    // A damaged entry must not keep the head from starting.
+    const before = orUndefined(() => parseBefore(text));
+    if (before === undefined) continue;
+    for (const [, owner] of [...before.nodes, ...before.groups]) {
+      if (owner?.settings === undefined) continue;
+      Reflect.deleteProperty(owner.settings, key);
+      if (Object.keys(owner.settings).length === 0) delete owner.settings;
+    }
+    await db
+      .updateTable("history")
+      .set({ before: beforeText(before) })
+      .where("number", "=", number)
+      .execute();
+  }
+}
+
+/** The earlier schema does not need the setting. */
+export async function down(): Promise<void> {}
