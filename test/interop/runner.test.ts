@@ -22,6 +22,14 @@ test("an isolated command keeps its mounts, namespaces and host name, and cannot
   assert.notEqual(hostname(), namespace);
 });
 
+test("an isolated command does not find the machine's lab or its agent", async () => {
+  const machine = `mount -t tmpfs none /run; mkdir /run/provision /run/provision-lab
+    touch /run/provision/agent.sock /run/provision-lab/provision.yaml; exec "$@"`;
+  const find = ["find", "/run/provision", "/run/provision-lab", "-type", "f"];
+  const { stdout } = await execa("unshare", ["--mount", "sh", "-ec", machine, "sh", ...isolation, ...find]);
+  assert.equal(stdout, "");
+});
+
 test("a test file gets the large packages that it or its modules use, and no others", async (t) => {
   // This stand-in makes every package look missing.
   const bin = temporaryDirectory(t);

@@ -4,7 +4,7 @@ import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } fr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { scaled } from "../support/general/time-limit.ts";
-import { isolation } from "./machine.ts";
+import { canHideHead, isolation } from "./machine.ts";
 import { type Job, needsRoot } from "./plan.ts";
 import { type Counts, nowMs, type Outcome } from "./schedule.ts";
 
@@ -21,7 +21,7 @@ export async function execute(job: Job, env: NodeJS.ProcessEnv, signal: AbortSig
   const outputFile = join(directory, "output");
   // With --test, Node would start a second process for the file.
   const [program = "", ...args] = job.command ?? [
-    ...(needsRoot(job) ? isolation : []),
+    ...(needsRoot(job) || canHideHead() ? isolation : []),
     process.execPath,
     ...(job.testSeconds === undefined ? [] : [`--test-timeout=${scaled(job.testSeconds * 1000)}`]),
     "--test-reporter=spec",

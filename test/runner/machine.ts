@@ -3,8 +3,18 @@ import { basename, join } from "node:path";
 import type { Job } from "./plan.ts";
 import { nowMs, type Outcome } from "./schedule.ts";
 
+/** Commands look for a head or a lab in these directories. */
+const headDirectories = ["/etc/provision", "/run/provision", "/run/provision-lab"];
+
+/** Returns true if the machine has a head or a lab, and this user can hide it. */
+export const canHideHead = (): boolean =>
+  process.getuid?.() === 0 && headDirectories.some((path) => existsSync(path));
+
 const privateMachine = `for directory in /run/netns /etc/netns; do
   mkdir -p $directory && mount -t tmpfs -o mode=755 provision-test $directory
+done
+for directory in ${headDirectories.join(" ")}; do
+  [ ! -d $directory ] || mount -t tmpfs -o mode=755 provision-test $directory
 done
 for file in /etc/passwd /etc/group /etc/shadow /etc/gshadow; do
   [ ! -e $file ] || mount --bind -o ro $file $file
@@ -13,7 +23,8 @@ exec "$@"`;
 
 /**
  * These arguments run a command with its own mounts, named network namespaces, host name and System V objects, and with read-only
- * accounts. The network stays the machine's, because some tests download packages.
+ * accounts. They hide the machine's own head and lab, which commands would find by default. The network stays the machine's, because
+ * some tests download packages.
  */
 export const isolation = ["unshare", "--mount", "--uts", "--ipc", "sh", "-ec", privateMachine, "sh"];
 

@@ -8,7 +8,10 @@ import { loadConfig } from "../../../server/state/config/load.ts";
 import { addVersion } from "../../support/images/image-versions.ts";
 import { offlineHead } from "../../support/head/offline-head.ts";
 import { temporaryDirectory } from "../../support/general/temporary.ts";
-import { provision } from "./in-process.ts";
+import { provision as inProcess } from "./in-process.ts";
+
+/** A named configuration would have to exist. */
+const provision = (words: readonly string[]) => inProcess(words, { PROVISION_CONFIG: "" });
 
 const builtOn = (reference: string) => ({
   packagesAtMs: 1,

@@ -3,6 +3,9 @@ import type { CliContext } from "../../../server/cli/run.ts";
 
 process.env["TZ"] = "UTC";
 
+/** Without a configuration, a command would use the machine's own head or lab. */
+export const withoutHead = { PROVISION_CONFIG: "/nonexistent/provision.yaml" };
+
 export type Outcome = { status: number; stdout: string; stderr: string };
 
 /** Returns the context of a command without a terminal, and the outcome that it records. */
@@ -11,7 +14,7 @@ function recordingContext(env: CliContext["env"]): { context: CliContext; outcom
   const output = (name: "stdout" | "stderr") => ({ write: (text: string) => (outcome[name] += text) });
   const context: CliContext = {
     streams: { stdin: {}, stdout: output("stdout"), stderr: output("stderr") },
-    env,
+    env: { ...withoutHead, ...env },
     interrupt: () => new AbortController().signal,
     finishUnread: () => undefined,
     setExitStatus: (status) => (outcome.status = status),

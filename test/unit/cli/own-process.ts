@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { resolve } from "node:path";
+import { withoutHead } from "./in-process.ts";
 
 /** The compile cache of scripts/provision, which halves the start time of a command. */
 const compileCache = resolve(import.meta.dirname, "../../../.node/compile-cache");
@@ -26,7 +27,13 @@ export async function spawnProvision(words: readonly string[], options: RunOptio
   const [file = "", ...args] = options.confined === true ? [...withoutPrivileges(), ...command] : command;
   const child = spawn(file, args, {
     stdio: [options.input === undefined ? "ignore" : "pipe", "pipe", "pipe"],
-    env: { PATH: process.env["PATH"], TZ: "UTC", NODE_COMPILE_CACHE: compileCache, ...options.env },
+    env: {
+      PATH: process.env["PATH"],
+      TZ: "UTC",
+      NODE_COMPILE_CACHE: compileCache,
+      ...withoutHead,
+      ...options.env,
+    },
   });
   child.stdin?.end(options.input);
   let stdout = "";
