@@ -1,19 +1,21 @@
-/** Checks that the recordings exercise the whole interface of each release, or that the gap is explained here. */
+/** Checks that the recordings exercise the whole interface of the latest release, or that the gap is explained here. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "yaml";
-import { commandLineOf, isObject, type Json, readReleases, requestsRoute } from "./fixtures.ts";
-import { flagsByCommand, runsCommand } from "./select-steps.ts";
+import { commandLineOf, isObject, type Json, readLatestRelease, requestsRoute } from "./fixtures.ts";
 
-/** What no step exercises, with the reason. stored.test.ts still checks that the commands and flags exist. */
+/** What no step exercises, with the reason. replay.test.ts still checks that the commands and flags exist. */
 const notExercised: [pattern: RegExp, reason: string][] = [
+  [/^provision (?:cache-config|show-rollout|accept-hardware|enrol-tpm)/, "is removed"],
   [/^provision lab(?! status)/, "needs QEMU; the boot tests run it"],
   [/^provision lab status prints JSON$/, "without a lab, it prints only an error"],
   [
     /^provision head |\/api\/v1\/heads\/|^provision_(?:member|failover)_/,
     "needs three machines; the tests of two heads run it",
   ],
-  [/^POST \/node\/:id\/(?:tpm-challenge|overlay)$/, "needs TLS and a TPM; the tests of both run it"],
+  [/^POST \/node\/:id\/tpm-challenge$/, "needs a TPM; the tests of TPMs run it"],
+  [/^POST \/node\/:id\/overlay$/, "is a part of each step `boot`"],
+  [/^\w+ \/api\/(?!v1)|\/plain-nodes$/, "is removed"],
   [/^provision vagrant box/, "builds a disk from a Debian mirror; the Vagrant tests run it"],
   [/^provision .*--(?:config|color|remote)$/, "one implementation for all commands, exercised on some"],
   [/^provision .* -n$/, "short form of --dry-run, which is exercised"],
@@ -49,10 +51,13 @@ function missingKeys(keys: readonly string[], paths: readonly string[], prefix =
   });
 }
 
-const releases = readReleases();
+/** Returns true if a command line runs the command, or one of its subcommands. */
+function runsCommand(line: readonly string[], command: string): boolean {
+  return `${line.join(" ")} `.startsWith(`${command} `);
+}
 
-// All recordings are replayed, so a step of any release counts for the others too.
-const recorded = releases.flatMap(({ suites }) => Object.values(suites).flat());
+const { interface: offered, suites } = readLatestRelease();
+const recorded = Object.values(suites).flat();
 const steps = recorded.map(({ step }) => step);
 const commandLines = steps.map(commandLineOf);
 
@@ -68,68 +73,65 @@ function keysOfFiles(name: RegExp): string[] {
   return entries.flatMap((entry) => keysOf(parse(entry) as Json));
 }
 
-test("at least one release is recorded", () => {
-  assert.notEqual(releases.length, 0);
+test("every command and flag is exercised", () => {
+  const commands = Object.entries(offered.commands).map(
+    ([name, { flags }]) => [name, Object.keys(flags)] as const,
+  );
+  const missing = [...commands, ...Object.entries(offered.tools)].flatMap(([command, flags]) => {
+    const runs = commandLines.filter((line) => runsCommand(line, command));
+    if (runs.length === 0) return [command];
+    return flags
+      .filter((flag) => !runs.some((line) => line.includes(flag)))
+      .map((flag) => `${command} ${flag}`);
+  });
+  assertCovered(missing);
 });
 
-for (const { name, interface: offered } of releases) {
-  test(`${name}: every command and flag is exercised`, () => {
-    const missing = [...flagsByCommand(offered)].flatMap(([command, flags]) => {
-      const runs = commandLines.filter((line) => runsCommand(line, command));
-      if (runs.length === 0) return [command];
-      return flags
-        .filter((flag) => !runs.some((line) => line.includes(flag)))
-        .map((flag) => `${command} ${flag}`);
-    });
-    assertCovered(missing);
-  });
+test("every command with --json has recorded JSON output", () => {
+  const withOutput = recorded
+    .filter(({ expected }) => isObject(expected) && "json" in expected)
+    .map(({ step }) => commandLineOf(step));
+  const missing = Object.entries(offered.commands)
+    .filter(
+      ([command, { flags }]) => "--json" in flags && !withOutput.some((line) => runsCommand(line, command)),
+    )
+    .map(([command]) => `${command} prints JSON`);
+  assertCovered(missing);
+});
 
-  test(`${name}: every command with --json has recorded JSON output`, () => {
-    const withOutput = recorded
-      .filter(({ expected }) => isObject(expected) && "json" in expected)
-      .map(({ step }) => commandLineOf(step));
-    const missing = Object.entries(offered.commands)
-      .filter(
-        ([command, { flags }]) => "--json" in flags && !withOutput.some((line) => runsCommand(line, command)),
-      )
-      .map(([command]) => `${command} prints JSON`);
-    assertCovered(missing);
-  });
+test("every route has a successful request", () => {
+  const successful = steps.filter(({ fails }) => fails !== true);
+  assert.notEqual(offered.routes.length, 0);
+  assertCovered(offered.routes.filter((route) => !successful.some((step) => requestsRoute(step, route))));
+});
 
-  test(`${name}: every route has a successful request`, () => {
-    const successful = steps.filter(({ fails }) => fails !== true);
-    assert.notEqual(offered.routes.length, 0);
-    assertCovered(offered.routes.filter((route) => !successful.some((step) => requestsRoute(step, route))));
-  });
+test("every configuration key and node setting is set", () => {
+  assert.notEqual(offered.configurationKeys.length, 0);
+  assertCovered([
+    ...missingKeys(offered.configurationKeys, keysOfFiles(/^provision\.yaml$/)),
+    ...missingKeys(
+      offered.settings,
+      keysOfFiles(/^(?:(?:site\/)?cluster|features|rack)\.yaml$/),
+      ".+\\.settings\\.",
+    ),
+  ]);
+});
 
-  test(`${name}: every configuration key and node setting is set`, () => {
-    assert.notEqual(offered.configurationKeys.length, 0);
-    assertCovered([
-      ...missingKeys(offered.configurationKeys, keysOfFiles(/^provision\.yaml$/)),
-      ...missingKeys(
-        offered.settings ?? [],
-        keysOfFiles(/^(?:(?:site\/)?cluster|features|rack)\.yaml$/),
-        ".+\\.settings\\.",
-      ),
-    ]);
-  });
+test("a template uses every variable", () => {
+  const tags =
+    writtenFiles(/\.hbs$/)
+      .join("")
+      .match(/{{.*?}}/g) ?? [];
+  const used = tags.flatMap((tag) => tag.match(/[\w.]+/g) ?? []);
+  const isUsed = (variable: string): boolean => used.some((path) => `${path}.`.startsWith(`${variable}.`));
+  assertCovered(offered.templateVariables.filter((variable) => !isUsed(variable)));
+});
 
-  test(`${name}: a template uses every variable`, () => {
-    const tags =
-      writtenFiles(/\.hbs$/)
-        .join("")
-        .match(/{{.*?}}/g) ?? [];
-    const used = tags.flatMap((tag) => tag.match(/[\w.]+/g) ?? []);
-    const isUsed = (variable: string): boolean => used.some((path) => `${path}.`.startsWith(`${variable}.`));
-    assertCovered((offered.templateVariables ?? []).filter((variable) => !isUsed(variable)));
-  });
-
-  test(`${name}: every metric has a recorded series`, () => {
-    const scrapes = recorded.map(({ expected }) => (isObject(expected) ? expected["metrics"] : undefined));
-    const withSeries = scrapes
-      .flatMap((metrics) => (isObject(metrics) ? Object.entries(metrics) : []))
-      .filter(([, series]) => isObject(series) && Object.keys(series).some((key) => key !== "type"))
-      .map(([metric]) => metric);
-    assertCovered([...new Set(offered.metrics).difference(new Set(withSeries))]);
-  });
-}
+test("every metric has a recorded series", () => {
+  const scrapes = recorded.map(({ expected }) => (isObject(expected) ? expected["metrics"] : undefined));
+  const withSeries = scrapes
+    .flatMap((metrics) => (isObject(metrics) ? Object.entries(metrics) : []))
+    .filter(([, series]) => isObject(series) && Object.keys(series).some((key) => key !== "type"))
+    .map(([metric]) => metric);
+  assertCovered([...new Set(offered.metrics).difference(new Set(withSeries))]);
+});

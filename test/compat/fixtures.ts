@@ -34,8 +34,8 @@ export type Action =
   | { kind: "page"; path: string; token: string }
   /** Opens an event stream, runs `trigger`, and returns the first event. */
   | { kind: "stream"; path: string; trigger?: Action; lastEventId?: string }
-  /** Sends an HTTP request from a node's address. */
-  | { kind: "node"; from: string; method: string; path: string; bearer?: string; body?: Json; tls?: true }
+  /** Sends an HTTP request from a node's address. A route below `/node/` gets it over TLS. */
+  | { kind: "node"; from: string; method: string; path: string; bearer?: string; body?: Json }
   /** Fetches the iPXE script and its files. Saves `NAME.token`, `NAME.logToken` and `NAME.wipe` (the ID of a wipe order). */
   | { kind: "boot"; from: string; mac: string; name: string }
   /** Fetches the iPXE script of a one-time boot, its files and its answer file. */
@@ -51,6 +51,8 @@ export type Action =
   | { kind: "bmc"; file: string }
   /** A file that starts with `#!` becomes executable. Only root can read a `secret` file. */
   | { kind: "write"; files: Record<string, string>; secret?: true }
+  /** Marks the stand-in images as having an initrd with TLS. It stands for the rebuild that such an image needs before it boots. */
+  | { kind: "rebuild" }
   | { kind: "remove"; files: string[] }
   /** Returns the paths below a directory. */
   | { kind: "list"; directory: string }
@@ -94,10 +96,9 @@ export type Interface = {
   routes: string[];
   /** In this list and the next, `NAME` stands for any name. */
   configurationKeys: string[];
-  /** The oldest recording lacks the remaining lists. */
-  settings?: string[];
-  templateVariables?: string[];
-  metrics?: string[];
+  settings: string[];
+  templateVariables: string[];
+  metrics: string[];
 };
 
 /** state.json: describes state.tar.gz. */
@@ -107,7 +108,6 @@ export type Release = {
   name: string;
   archive: string;
   state: SavedState;
-  interface: Interface;
   suites: Record<string, RecordedStep[]>;
 };
 
@@ -121,8 +121,9 @@ export function isStoredSuite(name: string): boolean {
 
 export const releasesDirectory = join(import.meta.dirname, "releases");
 
+/** Returns the recorded releases, the oldest first. */
 export function readReleases(): Release[] {
-  return readdirSync(releasesDirectory).map((name) => {
+  const releases = readdirSync(releasesDirectory).map((name) => {
     const directory = join(releasesDirectory, name);
     const read = (file: string): string => readFileSync(join(directory, file), "utf8");
     const suites = readdirSync(directory)
@@ -138,10 +139,17 @@ export function readReleases(): Release[] {
       name,
       archive: join(directory, "state.tar.gz"),
       state: JSON.parse(read("state.json")) as SavedState,
-      interface: JSON.parse(read("interface.json")) as Interface,
       suites: Object.fromEntries(suites) as Release["suites"],
     };
   });
+  return releases.toSorted((left, right) => left.state.savedAtMs - right.state.savedAtMs);
+}
+
+/** Returns the latest release, which alone has a recording of its interface. */
+export function readLatestRelease(): Release & { interface: Interface } {
+  const release = readReleases().at(-1)!;
+  const text = readFileSync(join(releasesDirectory, release.name, "interface.json"), "utf8");
+  return { ...release, interface: JSON.parse(text) as Interface };
 }
 
 export function isObject(value: unknown): value is Record<string, Json> {
@@ -154,7 +162,7 @@ export function commandLineOf(step: Action): string[] {
   return step.kind === "exec" ? step.argv : [];
 }
 
-/** Returns true if a step sends a request to a route such as `GET /api/why/:subject`. */
+/** Returns true if a step sends a request to a route such as `GET /api/v1/why/:subject`. */
 export function requestsRoute(step: Action, route: string): boolean {
   const pattern = new RegExp(`^${route.replaceAll(/:\w+/g, "[^/?]+")}(?:\\?|$)`);
   if (step.kind === "page" && route === "POST /login") return true;

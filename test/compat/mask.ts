@@ -26,8 +26,8 @@ const unstablePaths = [
   /^\.json\.problems$/,
 ];
 
-/** Fields that are not recorded, because they may come and go: advice, and the Ruby files behind the Vagrantfile. */
-const droppedFields = /^(?:stderr|hint|fix|provision\/\w+\.rb)$/;
+/** Fields that are not recorded, because they may come and go: advice, the wait of a rotation, and the Ruby files behind the Vagrantfile. */
+const droppedFields = /^(?:stderr|hint|fix|waitsFor|provision\/\w+\.rb)$/;
 
 /** `savedAtMs` separates stored timestamps, which must be exact, from those of the run itself. */
 export function createMask(steps: readonly Step[], savedAtMs: number) {

@@ -1,16 +1,15 @@
 /** Records the stored state and the interface of a commit in releases/. Run it with scripts/record-release. */
 import { execa } from "execa";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { checkOut } from "../support/releases/release-checkout.ts";
 import { describeInterface } from "./describe-interface.ts";
-import { describeStep, type Json, readReleases, releasesDirectory, type Step } from "./fixtures.ts";
+import { describeStep, type Json, releasesDirectory, type Step } from "./fixtures.ts";
 import { createMask } from "./mask.ts";
 import { runInSandbox } from "./sandbox/run.ts";
-import { suites as scenario } from "./scenario/suites.ts";
-import { selectSteps } from "./select-steps.ts";
+import { suites } from "./scenario/suites.ts";
 
 const repository = resolve(import.meta.dirname, "../..");
 
@@ -31,9 +30,6 @@ async function record(commit: string, directory: string): Promise<string[]> {
   await checkOut(commit, checkout);
   const archive = join(output, "state.tar.gz");
   const offered = await describeInterface(checkout);
-  const others = readReleases().filter(({ name }) => name !== commit);
-  const { suites, omitted } = selectSteps(scenario, offered, await describeInterface(repository), others);
-  for (const line of omitted) console.log(`Omitted ${line}`);
   // The second run shows which values are random.
   const first = await runInSandbox({ checkout, suites, archive });
   const second = await runInSandbox({ checkout, suites, archive, state: first.state });
@@ -61,6 +57,9 @@ async function record(commit: string, directory: string): Promise<string[]> {
   writeFileSync(join(output, "state.json"), `${JSON.stringify(first.state, undefined, 2)}\n`);
   writeFileSync(join(output, "interface.json"), `${JSON.stringify(offered, undefined, 2)}\n`);
   if (errors.length > 0) return errors;
+  // Only the latest release keeps the recording of its interface.
+  for (const file of globSync(join(releasesDirectory, "*/*")))
+    if (!/^(?:state\.|stored-)/.test(basename(file))) rmSync(file);
   const target = join(releasesDirectory, commit);
   rmSync(target, { recursive: true, force: true });
   cpSync(output, target, { recursive: true });

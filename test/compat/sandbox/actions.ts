@@ -1,7 +1,7 @@
 /** Performs the action of a step and returns its raw result. */
 import { createHash } from "node:crypto";
 import { Resolver } from "node:dns/promises";
-import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { parse } from "yaml";
@@ -108,6 +108,12 @@ export async function perform(action: Action, session: Session): Promise<Record<
         mkdirSync(dirname(file), { recursive: true });
         const mode = text.startsWith("#!") ? 0o755 : 0o644;
         writeFileSync(file, text, { mode: action.secret ? mode & 0o700 : mode });
+      }
+      return {};
+    case "rebuild":
+      for (const file of globSync("images/*/2*/manifest.json")) {
+        const manifest = JSON.parse(readFileSync(file, "utf8")) as object;
+        writeFileSync(file, JSON.stringify({ initrdFeatures: ["tls"], ...manifest }));
       }
       return {};
     case "remove":

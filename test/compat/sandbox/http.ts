@@ -59,14 +59,15 @@ export async function sendAsNode(sent: {
   path: string;
   bearer?: string;
   body?: Json;
-  tls?: true;
+  localPort?: number;
 }) {
-  const { from, method, path, bearer, body, tls } = sent;
+  const { from, method, path, bearer, body, localPort } = sent;
   const headers = bearer === undefined ? {} : { authorization: `Bearer ${bearer}` };
   const toHead = { host: headAddress, port: httpPort, localAddress: from };
-  if (!tls) return send({ ...toHead, method, path }, headers, body);
+  if (!path.startsWith("/node/")) return send({ ...toHead, method, path }, headers, body);
   const tunnel = request({
     ...toHead,
+    localPort,
     method: "CONNECT",
     path: "head.provision.invalid:443",
     agent: false,
@@ -120,7 +121,10 @@ export async function bootOnce(from: string, mac: string): Promise<Record<string
   return { files, answerFiles: await fetchAll("answer") };
 }
 
-/** Fetches what iPXE fetches: the script, then the kernel, the initrd and the overlay that it names. */
+/** Each boot takes another privileged port, because the last one is still in TIME_WAIT. */
+let initrdPort = 600;
+
+/** Fetches what iPXE fetches: the script, then the kernel, the initrd and the overlay that it names. It then fetches the private overlay, as the initrd does. */
 export async function boot(from: string, mac: string) {
   const script = await bootScript(from, mac);
   const file = (name: string): Promise<Buffer> => {
@@ -130,7 +134,20 @@ export async function boot(from: string, mac: string) {
   };
   const kernel = (await file("vmlinuz")).toString();
   const initrd = (await file("initrd.img")).toString();
-  return { kernel, initrd, files: readCpio(await file("overlay.img")) };
+  const publicFiles = readCpio(await file("overlay.img"));
+  const environment = publicFiles.find(({ path }) => path === "provision/boot.env")?.text ?? "";
+  const valueOf = (name: string): string => new RegExp(`^${name}='(.*)'$`, "m").exec(environment)?.[1] ?? "";
+  initrdPort += 1;
+  const response = await sendAsNode({
+    from,
+    localPort: initrdPort,
+    method: "POST",
+    path: `${new URL(valueOf("PROVISION_URL")).pathname}/overlay`,
+    bearer: valueOf("PROVISION_TOKEN"),
+    body: {},
+  });
+  if (response.statusCode !== 200) throw new Error(`private overlay: status ${response.statusCode}`);
+  return { kernel, initrd, files: [...publicFiles, ...readCpio(await buffer(response))] };
 }
 
 /** Returns the regular files of concatenated "newc" archives, of which the last may be compressed. */

@@ -74,13 +74,8 @@ export async function downloadUpdate({
 /** Returns the head's first line, once the head has stored the entries and closed the connection. */
 export async function sendJournal({ from, id, token, boot, entries }: JournalRequest): Promise<string> {
   const signal = AbortSignal.timeout(scaled(60_000));
-  const socket = connect({
-    host: headAddress,
-    port: logPort,
-    localAddress: from,
-    allowHalfOpen: true,
-    signal,
-  });
+  const toHead = { host: headAddress, port: logPort, localAddress: from, allowHalfOpen: true, signal };
+  const socket = connectTls({ socket: connect(toHead), allowHalfOpen: true, rejectUnauthorized: false });
   socket.write(`provision-journal 1 ${id} ${token} ${boot}\n`);
   const [reply] = (await once(socket, "data")) as [Buffer];
   socket.end(entries.map((entry) => `${JSON.stringify(entry)}\n`).join(""));

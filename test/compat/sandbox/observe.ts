@@ -109,8 +109,8 @@ export async function readInventory(): Promise<Inventory> {
     else if (value !== undefined && !isDeepStrictEqual(value, [])) values.set(path, value);
   };
   for (const kind of ["nodes", "groups"]) {
-    const { json } = await readResponse(await sendToSocket("GET", `/api/${kind}`));
-    for (const entry of (json as Record<string, Record<string, Json>[]>)[kind] ?? []) {
+    const { json } = await readResponse(await sendToSocket("GET", `/api/v1/${kind}?all=true`));
+    for (const entry of (json as { items: Record<string, Json>[] }).items) {
       const path = `${kind}/${entry["name"] as string}`;
       values.set(path, "exists");
       for (const field of inventoryFields) add(`${path}/${field}`, entry[field]);

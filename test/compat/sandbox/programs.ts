@@ -102,7 +102,7 @@ export async function startHead(argv: readonly string[]): Promise<void> {
 type Part = { name: string; state: string };
 
 async function isReady(): Promise<boolean> {
-  const response = await sendToSocket("GET", "/api/status").then(readResponse, () => undefined);
+  const response = await sendToSocket("GET", "/api/v1/status").then(readResponse, () => undefined);
   const status = response?.["json"] as { running?: boolean; parts: Part[] } | undefined;
   return status?.running === true && status.parts.every(hasStarted);
 }

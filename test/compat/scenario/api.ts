@@ -51,7 +51,7 @@ const reading: Step[] = [
   ].map((path) => fails(view(path))),
   fails({ ...api("GET /api/v1/status"), token: "wrong" } as Step),
   fails(apiAs("operator", "POST /api/v1/nodes", { range: "x1" })),
-  fails(apiAs("admin", "POST /api/snapshot")),
+  fails(apiAs("admin", "POST /api/v1/snapshots")),
 ];
 
 const inventory: Step[] = [
@@ -139,7 +139,7 @@ const changes: Step[] = [
   fails(admin("DELETE /images/base:canary")),
 
   shapeOnly(admin("POST /backups")),
-  shapeOnly(api("POST /api/backups", { temporary: true })),
+  shapeOnly(api("POST /api/v1/backups/temporary")),
 ];
 
 const access: Step[] = [

@@ -37,8 +37,8 @@ const metrics: Step[] = [
 ];
 
 const health: Step[] = [
-  cli("accept-hardware n001 --dry-run --json"),
-  fails(cli("accept-hardware missing")),
+  cli("health accept n001 --dry-run --json"),
+  fails(cli("health accept missing")),
   apiAs("operator", "POST /api/v1/accept-hardware", { range: "n001" }),
 ];
 
@@ -82,7 +82,6 @@ const power: Step[] = [
   api("POST /api/v1/nodes/n006/console/input", { data: btoa("typed\n") }),
   api("GET /api/v1/nodes/n006/console?after={{position}}"),
   api("GET /api/v1/nodes/n006/console/log"),
-  api("GET /api/v1/plain-nodes"),
   withText(cli("console n006 --log")),
   exec("provision console n006 --force"),
   fails(cli("console missing --log")),

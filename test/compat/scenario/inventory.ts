@@ -1,7 +1,7 @@
-/** The forms and the errors of node and group changes. Each case runs through the CLI and through the socket. */
-import type { Json, Step } from "../fixtures.ts";
+/** The forms and the errors of node and group changes. */
+import type { Step } from "../fixtures.ts";
 import { disableAgent, pxeOptions, versions } from "./setup.ts";
-import { api, change, cli, rejected, start } from "./steps.ts";
+import { change, cli, rejected, start } from "./steps.ts";
 
 const uuid = (number: number): string => `4c4c4544-0000-1000-8000-00000000010${number}`;
 const mac = (suffix: string): string => `52:54:00:aa:${suffix}`;
@@ -211,46 +211,6 @@ const cases = [
   "!remove-group rack",
 ];
 
-const routes: Record<string, string> = {
-  "add-node": "POST /api/nodes",
-  "set-node": "PATCH /api/nodes",
-  "remove-node": "DELETE /api/nodes",
-  "add-group": "POST /api/groups",
-  "set-group": "PATCH /api/groups",
-  "remove-group": "DELETE /api/groups",
-};
-
-const listFields: Record<string, string> = {
-  mac: "macs",
-  "add-mac": "addMacs",
-  "client-id": "clientIds",
-  group: "groups",
-  "kernel-argument": "kernelArguments",
-  option: "options",
-  setting: "settings",
-  unset: "unset",
-};
-
-/** Returns the socket request that corresponds to a command line. */
-function requestOf([command = "", subject = "", ...words]: readonly string[]): Step {
-  const body: Record<string, Json> = { [command.endsWith("node") ? "range" : "name"]: subject };
-  for (const [index, word] of words.entries()) {
-    if (!word.startsWith("--")) continue;
-    const flag = word.replace(/^--(?:no-)?/, "");
-    const next = words[index + 1];
-    const value = next?.startsWith("--") === false ? next : undefined;
-    const list = listFields[flag];
-    const field = list ?? flag.replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase());
-    if (word.startsWith("--no-")) body[field] = list === undefined ? "" : [];
-    else if (value === undefined) body[field] = true;
-    else if (flag === "from-discovered") body[field] = value.split(",");
-    else if (list === undefined) body[field] = value;
-    else
-      body[field] = [...((body[field] ?? []) as Json[]), ...(flag === "group" ? value.split(",") : [value])];
-  }
-  return api(routes[command] ?? "", body);
-}
-
 /** Adds a second discovered machine to the stored one. */
 const discovery: Step = { kind: "dhcp", mac: "52:54:00:ff:00:09", options: pxeOptions };
 
@@ -266,7 +226,6 @@ export const inventoryByCli: Step[] = [
   rejected(cli("add-node x1 --from-discovered nonsense")),
   rejected(cli("add-node x1 --mac")),
   cli("history --limit 1000 --json"),
-  // The unversioned routes have no fields for these flags.
   ...[
     "add-group listed --kernel-argument quiet",
     "add-group second",
@@ -284,25 +243,4 @@ export const inventoryByCli: Step[] = [
     rejected(cli(`${command} --resume missing.yaml`)),
   ]),
   change(cli("remove-group renamed --force --json")),
-];
-
-export const inventoryBySocket: Step[] = [
-  disableAgent,
-  start(),
-  discovery,
-  ...cases.map((line) => {
-    const { argv } = cli(line.replace(/^!/, "")) as { argv: string[] };
-    // A partial removal is reported in the body, with status 200.
-    const isRejected = line.startsWith("!") && line !== "!remove-node n001,e2";
-    return (isRejected ? rejected : change)(requestOf(argv));
-  }),
-  ...Object.values(routes).flatMap((route) => [
-    rejected(api(route, {})),
-    rejected(api(route, { range: 1, name: 1, dryRun: "yes" })),
-  ]),
-  rejected(api("POST /api/nodes", { range: "x1", macs: "text", groups: [1], fromDiscovered: false })),
-  rejected(api("POST /api/nodes", "{")),
-  rejected(api("PATCH /api/nodes", { range: "a1" })),
-  change(api("PATCH /api/groups", { name: "web" })),
-  api("GET /api/history?limit=3"),
 ];

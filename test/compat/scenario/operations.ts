@@ -24,7 +24,7 @@ export const storedOperations: Step[] = [
 
   // The head knows which hardware to expect, so it notices the missing GPU.
   node(6, "POST /report", credential(6), reportWith(gpus.slice(1))),
-  cli("accept-hardware n006 --dry-run --json"),
+  cli("health accept n006 --dry-run --json"),
   shapeOnly(apiAs("viewer", "GET /api/v1/brief-nodes?range=n006")),
   apiAs("viewer", "GET /metrics"),
 ];
@@ -65,8 +65,8 @@ export const operations: Step[] = [
       .replace("agent: true", "agent: false")
       .replace("wire: rack2", "wire: rack2\n    cache: http://10.77.2.5:8080"),
   }),
-  shapeOnly(cli("cache-config 10.77.2.5:8080 --directory /srv/cache --max-size 1GB --json")),
-  fails(cli("cache-config")),
+  shapeOnly(cli("cache config 10.77.2.5:8080 --directory /srv/cache --max-size 1GB --json")),
+  fails(cli("cache config")),
   shapeOnly(cli("setup --architecture arm64 --dry-run --json")),
   start(),
   boot(3),

@@ -116,8 +116,7 @@ const bugReport: Step[] = [
   fails(cli("bugreport --switch missing --dry-run")),
 ];
 
-/** These commands had other names in release 0.3.0. */
-const renamed: Step[] = [
+const hardware: Step[] = [
   cli("health accept n006 --dry-run --json"),
   cli(`tpm enroll n008 --fingerprint ecc:${"7c".repeat(32)} --dry-run --json`),
   cli("tpm enroll n007 --forget --json"),
@@ -133,7 +132,7 @@ export const rack: Step[] = [
   node(9, "POST /task", secondCredential, {}),
   ...bmcs,
   ...rackCheck,
-  ...renamed,
+  ...hardware,
   cli("exec --no-stdin --dry-run --json n009 uname -r"),
   apiAs("viewer", "GET /metrics"),
   ...bugReport,

@@ -28,10 +28,10 @@ export const mixedVersions = ["amd64", "arm64", "arm64"].map((architecture, inde
 
 /** These steps need n006 to be running. */
 export const storeOperations: Step[] = [
-  // The simulated agents report no secrets, as those of an earlier release do.
+  // The simulated agents do not report which secrets they have.
   fails(cli("rotate host-key n006 --no-wait --json")),
   ...mixedVersions.map(({ version }) => cli(`promote-image mixed@${version} --json`)),
-  cli(`enrol-tpm n007 --fingerprint ecc:${"6b".repeat(32)} --json`),
+  cli(`tpm enroll n007 --fingerprint ecc:${"6b".repeat(32)} --json`),
   cli("reboot n006 --batch 1 --no-wait --json"),
   cli("reboot n006 --cancel --json"),
   api("POST /api/v1/history/actions", { summary: "build base", error: "no mirror" }),

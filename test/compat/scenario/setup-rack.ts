@@ -2,7 +2,7 @@
 import type { Step } from "../fixtures.ts";
 import { bmcPort, managementAddress, root, secondBmcAddress } from "../sandbox/layout.ts";
 import { bootUp, credential, fullConfiguration, fullReport, shortReport, versions } from "./setup.ts";
-import { api, change, cli, node, overTls, polls, start, stop, write } from "./steps.ts";
+import { api, change, cli, node, polls, start, stop, write } from "./steps.ts";
 
 /** No step downloads from these mirrors. The switch is the driver, which has no SNMP agent. */
 const rackKeys = `management: { interface: eth1, address: ${managementAddress}, subnet: 10.78.0.0/24, pool: 10.78.0.200-10.78.0.210, router: 10.78.0.254 }
@@ -110,7 +110,7 @@ export const setupRack: Step[] = [
 
   // The node sets up its BMC, and the head logs in with the new password.
   { kind: "bmc", file: "test.pem" },
-  { ...polls(overTls(node(9, "POST /task", credential(9), {}))), save: { task: "id" } },
+  { ...polls(node(9, "POST /task", credential(9), {})), save: { task: "id" } },
   node(9, "POST /task-result", credential(9), { id: "{{task}}", mac: "52:54:00:bb:00:09" }),
   polls(api("GET /api/v1/nodes/n009/bmc-login")),
   node(9, "POST /phase", credential(9), { phase: "stopping" }),

@@ -98,6 +98,7 @@ function imageFiles(name: string, version: string, index: number, more: object =
     rootDigest: "1".repeat(64),
     bytes: 1000 + index,
     node: { sha256: "2".repeat(64), version: "v26.0.0" },
+    initrdFeatures: ["tls"],
     packages: { bash: "5.2.37-2" },
     ...more,
   };
@@ -395,7 +396,7 @@ export const setup: Step[] = [
   ...storeFeatures,
   ...bringUp(6),
   node(6, "POST /report", credential(6), reportWith(gpus)),
-  cli("accept-hardware n006 --json"),
+  cli("health accept n006 --json"),
   ...storeOperations,
   stop,
   ...installFeatures,

@@ -18,6 +18,10 @@ const useSite = write({ "provision.yaml": siteConfiguration });
 
 const clusterFile = `version: 1
 groups:
+  all:
+    settings:
+      files:
+        /usr/local/bin/hello: { content: "echo hello", executable: true }
   compute:
     image: work
     settings:
@@ -46,6 +50,7 @@ nodes:
   n002:
     macs: ["52:54:00:00:00:02"]
     ip: 10.77.0.12
+    note: has a loud fan
     groups: [compute]
     settings:
       slurm: { role: submit, loginGroups: [physics] }
@@ -121,6 +126,7 @@ export const setupSite: Step[] = [
   cli(
     "boot-once n[001-002] --kernel site/linux --initrd site/initrd --answer-file site/preseed --kernel-argument url={{answerUrl}} --yes --json",
   ),
+  cli("drain n002 --reason fan --no-wait --json"),
   fails(shapeOnly(cli("check-rack n001 --no-speed-tests --json"))),
 
   waitForAgent,
@@ -137,7 +143,8 @@ export const storedSite: Step[] = [
   useSite,
   fails(cli("status --check")),
   start(),
-  api("GET /api/cluster"),
+  api("GET /api/v1/cluster"),
+  api("GET /api/v1/job-rules"),
   cli("plan site --json"),
   api("GET /api/v1/cluster/files"),
   shapeOnly(cli("rollback 0 --override-edits --dry-run --json")),
@@ -149,7 +156,7 @@ export const storedSite: Step[] = [
   shapeOnly(cli("site check checked --json")),
   shapeOnly(cli("site schema image --json")),
   api("GET /api/v1/history/1/files"),
-  api("GET /api/render/n001"),
+  api("GET /api/v1/nodes/n001/render"),
   api("GET /api/v1/rack-check"),
   shapeOnly(cli("health notify --json")),
   shapeOnly(api("POST /api/v1/test-notification", { dryRun: true })),

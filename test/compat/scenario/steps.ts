@@ -68,7 +68,6 @@ export const stop: Step = { kind: "stop" };
 export const fails = (step: Step): Step => ({ ...step, fails: true });
 export const withText = (step: Step): Step => ({ ...step, output: "text" }) as Step;
 export const polls = (step: Step): Step => ({ ...step, polls: true });
-export const overTls = (step: Step): Step => ({ ...step, tls: true }) as Step;
 export const shapeOnly = (step: Step): Step => ({ ...step, shapeOnly: true });
 
 /** Also records what the step changes in the inventory. Needs a running head. */

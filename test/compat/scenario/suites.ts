@@ -4,9 +4,8 @@ import { versionedApi } from "./api.ts";
 import { features, offline } from "./features.ts";
 import { storedAccounts, storedBackup, storedFeatures } from "./stored-features.ts";
 import { commands } from "./commands.ts";
-import { socket } from "./socket.ts";
 import { tools } from "./tools.ts";
-import { inventoryByCli, inventoryBySocket } from "./inventory.ts";
+import { inventoryByCli } from "./inventory.ts";
 import { operations, storedOperations } from "./operations.ts";
 import { rack, storedRack } from "./rack.ts";
 import { setup } from "./setup.ts";
@@ -24,9 +23,7 @@ export const suites: Record<string, Step[]> = {
   "stored-rack": storedRack,
   "stored-site": storedSite,
   "inventory-cli": inventoryByCli,
-  "inventory-socket": inventoryBySocket,
   commands,
-  socket,
   tools,
   api: versionedApi,
   features,
