@@ -28,6 +28,7 @@ const runtimeFiles = [
   "vagrant",
   "packaging/requirements.txt",
   "packaging/provision.service",
+  "packaging/provision-port.service",
   ...[...commands, "node.sh", "entry.sh", "agent-socket.sh", "install-packages"].map(
     (name) => `scripts/${name}`,
   ),
@@ -67,7 +68,8 @@ export async function writeDebianTree(tree: string, release: Release): Promise<v
   mkdirSync(join(tree, "usr/bin"));
   for (const name of commands) symlinkSync(`../lib/provision/scripts/${name}`, join(tree, "usr/bin", name));
 
-  copy("packaging/provision.service", "usr/lib/systemd/system/provision.service");
+  for (const unit of ["provision.service", "provision-port.service"])
+    copy(`packaging/${unit}`, `usr/lib/systemd/system/${unit}`);
   copy("packaging/monitoring", "usr/share/provision/monitoring");
   copy("packaging/debian/lintian-overrides", "usr/share/lintian/overrides/provision");
   write("usr/share/bash-completion/completions/provision", `${bashCompletion(commandTree())}\n`);

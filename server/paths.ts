@@ -46,8 +46,8 @@ export const packageInstallScript: string = join(root, "scripts/install-packages
 /** Table of the system packages and files that Provision uses, for each distribution. */
 export const requirementsFile: string = join(root, "packaging/requirements.txt");
 
-/** The systemd unit of the head, as the Debian package has it. */
-export const headUnitFile: string = join(root, "packaging/provision.service");
+/** The directory of the systemd units, as the Debian package has them. */
+export const unitDirectory: string = join(root, "packaging");
 
 /** Directory with one subdirectory for each image definition. */
 export const imageDefinitions: string = join(root, "images");

@@ -2,8 +2,11 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
+import { connect } from "node:net";
 import { getCACertificates } from "node:tls";
+import { firstRegularId } from "../../common/accounts.ts";
 import { AppError, errnoOf, messageOf } from "../base/lib/errors.ts";
+import { serverUids } from "../base/net/tcp-sockets.ts";
 import { usageError } from "./output/errors.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -22,19 +25,38 @@ export type RemoteHead = {
 export function remoteHead(text: string, env: Environment): RemoteHead {
   const url = parseUrl(text);
   const authorization = `Bearer ${tokenOf(env)}`;
-  const tls = url.protocol === "https:" ? { ca: authoritiesOf(env) } : undefined;
+  const isTls = url.protocol === "https:";
+  const transport = isTls ? { ca: authoritiesOf(env) } : { createConnection: connectToTrusted };
   return {
     request: (options, onResponse) => {
       const headers = { ...(options.headers as http.OutgoingHttpHeaders), authorization };
-      return (tls === undefined ? http : https).request(url, { ...options, ...tls, headers }, onResponse);
+      return (isTls ? https : http).request(url, { ...options, ...transport, headers }, onResponse);
     },
     problem: (error) =>
       new AppError("unavailable", `cannot reach the head at ${url.origin}: ${reasonOf(error)}`, {
-        hint: hintFor(errnoOf(error) ?? "", url),
+        hint: error instanceof AppError ? error.hint : hintFor(errnoOf(error) ?? "", url),
         cause: error,
       }),
   };
 }
+
+/** Without TLS, only the owner of a loopback port shows whether it is the head's, or the caller's own tunnel. */
+const connectToTrusted: http.RequestOptions["createConnection"] = ({ host, port }, done) => {
+  const socket = connect({ host: host ?? "", port: Number(port) });
+  const failed = (error: Error): void => done(error, socket.destroy());
+  socket.once("error", failed).once("connect", () => {
+    const uids = serverUids(socket);
+    const user = uids.find((uid) => uid >= firstRegularId && uid !== process.geteuid?.());
+    if (uids.length > 0 && user === undefined) return done(null, socket.off("error", failed));
+    const owner = user === undefined ? "an unknown user" : `the user with the ID ${user}`;
+    failed(
+      new AppError("forbidden", `the port belongs to ${owner}, so the token was not sent`, {
+        hint: "run provision status on the head; open an SSH tunnel yourself, or use https",
+      }),
+    );
+  });
+  return undefined;
+};
 
 function parseUrl(text: string): URL {
   const url = URL.parse(text);

@@ -1,4 +1,5 @@
 // The places where the head's servers listen. The standby binds them in its rehearsal, and a test compares them with a running head.
+import { apiPlaces } from "../admin/api/port.ts";
 import type { Config } from "../state/config/config.ts";
 import type { Ipv4 } from "../base/lib/ipv4.ts";
 import type { Ip, Ipv6 } from "../base/lib/ipv6.ts";
@@ -58,8 +59,7 @@ export function listenersOf(config: Config): Listener[] {
   // chronyd shares its port with the program that synchronizes the machine's clock.
   if (networkServices.ntp) add("ntp", "udp", { device: everyDevice, address, port: ntpPort, isShared: true });
   if (networkServices.logs) add("logs", "tcp", logListener(config));
-  // Without a configured port, the API takes a free one.
-  if (api.enabled && api.port !== undefined)
-    add("api", "tcp", { device: everyDevice, address: api.address as Ip, port: api.port });
+  // The head starts without the API's port, so only one that the administrator has chosen must be free for a handover.
+  if (api.enabled && api.port !== undefined) add("api", "tcp", ...apiPlaces(api));
   return listeners;
 }

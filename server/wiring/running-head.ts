@@ -26,6 +26,7 @@ export function createRunningHead({
     leases: () => [dhcp, management.dhcp].flatMap((server) => server?.leases() ?? []),
     leaseHolder: (ip) => dhcp?.leaseHolder(ip),
     listener: apiListener.status,
+    linkOrigin: apiListener.linkOrigin,
     hasStarted: () => components.hasStarted,
     bootProblems: () => [
       ...interfaceProblems(link),

@@ -69,7 +69,8 @@ function createAdminListener(
   const app = createNetworkApp(useCases, log, { pages, limiters });
   return createApiListener(config.api, app, log, {
     descriptor: apiDescriptor,
-    // The other head's address or port may be unavailable on this machine, which must not prevent a takeover.
+    portUnit: process.env["PROVISION_PORT_UNIT"],
+    // The other head's certificate may be unavailable on this machine, which must not prevent a takeover.
     mayFail: active !== undefined,
     renewals: storedFlag(database, "api-certificate-renewed-often"),
   });

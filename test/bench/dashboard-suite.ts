@@ -126,9 +126,21 @@ async function withPages<T>({ bench, head, url, token }: Scene, use: () => Promi
   const readers = [];
   for (const [index, path] of paths.entries()) {
     const jar = join(head.directory, `cookies-${index}`);
-    await rack.exec(rack.head, ["curl", "-sf", "-c", jar, "-d", `token=${token}`, `${url}/login`]);
+    const login = [
+      "curl",
+      "-sf",
+      "-o",
+      "/dev/null",
+      "-w",
+      "%{redirect_url}",
+      "-c",
+      jar,
+      "-d",
+      `token=${token}`,
+    ];
+    const { stdout: home } = await rack.exec(rack.head, [...login, `${url}/login`]);
     readers.push(
-      rack.spawn(rack.head, ["curl", "-sfgN", "-b", jar, `${url}/live${path}`], { stdout: "ignore" }),
+      rack.spawn(rack.head, ["curl", "-sfgN", "-b", jar, `${home}live${path}`], { stdout: "ignore" }),
     );
   }
   try {

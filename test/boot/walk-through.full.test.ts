@@ -118,8 +118,7 @@ test("the dashboard serves its pages from the package", limit, async () => {
   const page =
     await head(`secret=$(provision add-token test --role viewer --json | sed -n 's/.*"secret": *"\\([^"]*\\)".*/\\1/p')
     origin=$(provision dashboard 2>/dev/null | cut -d/ -f1-3)
-    curl -sSf -c /run/cookies -d "token=$secret" $origin/login
-    curl -sSf -b /run/cookies $origin/ | tee /run/page
+    curl -sSfL -c /run/cookies -d "token=$secret" $origin/login | tee /run/page
     for asset in $(grep -o '"/[^"]*\\.\\(js\\|css\\)[^"]*"' /run/page | tr -d '"'); do curl -sSf -o /dev/null -w 'fetched %{url}\\n' $origin$asset; done`);
   assert.match(page, /id="tile-n002"[^]*^fetched \S+htmx/m);
 });

@@ -106,6 +106,38 @@ test("an administrator runs a rack of simulated machines from Chromium", timeLim
     await page.locator("#attention").getByText("bond bond0: no link on eno2").waitFor();
   });
 
+  await t.test(
+    "a server on another port gets no cookie, and no address shows the session's path",
+    async () => {
+      const echo =
+        "http.createServer((request, out) => out.end(JSON.stringify(request.headers))).listen(8888)";
+      const server = rack.spawn(rack.head, [process.execPath, "-e", echo]);
+      await until("it listens", async () =>
+        (await rack.exec(rack.head, ["ss", "-Hltn"])).stdout.includes(":8888 "),
+      );
+      const { origin, hostname } = new URL(link);
+      await page.getByRole("link", { name: "History" }).click();
+      await page.waitForURL(`${origin}/history`);
+      await page.evaluate(`location.assign("http://${hostname}:8888/nodes")`);
+      const received = await page.getByText("user-agent").innerText();
+      assert.doesNotMatch(received, /cookie|\/s\//);
+      await page.goBack();
+      await page.getByRole("heading", { name: "History" }).waitFor();
+      await visit("/");
+      await page.locator("#connection", { hasText: "Live" }).waitFor();
+      assert.equal(page.url(), `${origin}/`);
+      server.kill();
+    },
+  );
+
+  await t.test("a second login ends the browser's first session", async () => {
+    const sessions = async (): Promise<string> => provision("list-sessions", "--json");
+    const [first] = JSON.parse(await sessions()).sessions;
+    await page.goto(await provision("dashboard"), { waitUntil: "commit" });
+    await page.locator("#connection", { hasText: "Live" }).waitFor();
+    assert.doesNotMatch(await sessions(), new RegExp(first.id));
+  });
+
   await t.test("arrow keys move in the rack, and the focus survives updates", async () => {
     await page.locator("#tile-n001").focus();
     await page.keyboard.press("ArrowRight");
@@ -180,7 +212,7 @@ test("an administrator runs a rack of simulated machines from Chromium", timeLim
   await t.test("the list keeps its filter in the URL, and drains the selected nodes", async () => {
     await page.keyboard.press("/");
     await page.locator("#range:focus").fill("n[013-015]");
-    await page.waitForURL(/range=n%5B013-015%5D/);
+    await page.waitForURL(/:8470\/nodes\?range=n%5B013-015%5D/);
     await page.getByText("3 nodes").waitFor();
     await page.getByLabel("Select all nodes on this page").check();
     await page.getByLabel("Select n015").uncheck();
@@ -246,6 +278,17 @@ test("an administrator runs a rack of simulated machines from Chromium", timeLim
     await page.locator("#connection", { hasText: "Live" }).waitFor();
     await head.stop();
     await page.getByText("Reconnecting…").waitFor();
+  });
+
+  await t.test("the next head shows the login, and its links have another origin", async () => {
+    await head.start();
+    await page.getByRole("heading", { name: "Log in" }).waitFor();
+    await page.getByLabel("API token").fill(await provision("add-token", "wall", "--role", "viewer"));
+    await button("Log in").click();
+    await page.locator("#connection", { hasText: "Live" }).waitFor();
+    assert.equal(page.url(), new URL("/nodes/n006", link).href);
+    assert.notEqual(new URL(await provision("dashboard")).origin, new URL(link).origin);
+    await head.stop();
   });
 
   assert.deepEqual(errors, []);

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { apiChecks } from "../../server/admin/doctor/api-checks.ts";
+import { orUndefined } from "../../server/base/lib/errors.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
@@ -76,24 +77,68 @@ test("the command line on another host manages the head over TLS", async (t) => 
   await head.stop();
 });
 
-test("a head whose default port is taken uses a free one, on loopback only", async (t) => {
+/** Returns the command of a regular user's server, which prints the requests that it receives. */
+function usersServer(address: string): string[] {
+  const program = `process.setuid(1500);
+    http.createServer((request, out) => out.end(console.log(request.headers))).listen(8470, "${address}", () => console.log("open"))`;
+  return [process.execPath, "-e", program];
+}
+
+for (const [address, url] of [
+  ["127.0.0.1", "http://127.0.0.1:8470"],
+  ["::", "http://127.0.0.1:8470"],
+  ["::1", "http://[::1]:8470"],
+]) {
+  test(`a user who has the port at ${address} gets no token or link, and the head reports that`, async (t) => {
+    const rack = await createRack({ clients: [] });
+    t.after(rack.dispose);
+    const server = rack.spawn(rack.head, usersServer(address));
+    t.after(() => server.kill());
+    let received = "";
+    server.stdout.on("data", (data) => (received += data));
+    await until("the port is taken", () => received === "open\n");
+    const env = { PROVISION_REMOTE: url, PROVISION_TOKEN: "secret" };
+    const remote = () => rack.exec(rack.head, [provisionCommand, "status"], { env, reject: false });
+    assert.match((await remote()).stderr, /belongs to the user with the ID 1500, so the token was not sent/);
+    assert.equal(received, "open\n");
+    if (address !== "::1") return;
+
+    const head = createHeadProcess(rack, temporaryDirectory(t), { nfsBackend: "none" });
+    await head.start();
+    const status = await head.provision("status", "--check");
+    assert.equal(status.exitCode, 1);
+    assert.match(status.stdout, /are not served: port 8470 is already in use/);
+    assert.match((await head.provision("dashboard")).stderr, /not being served/);
+    assert.doesNotMatch((await rack.exec(rack.head, ["ss", "-Hltn"])).stdout, / 127\.0\.0\.1:/);
+    server.kill();
+    await until("the head has the port", async () => "url" in (await apiOf(head)));
+    env.PROVISION_TOKEN = (await head.provision("add-token", "ci", "--role", "viewer")).stdout;
+    assert.equal((await remote()).exitCode, 0);
+    await head.stop();
+  });
+}
+
+test("a reserved port admits the head and no user, also while the head is stopped", async (t) => {
   const rack = await createRack({ clients: [] });
   t.after(rack.dispose);
-  void rack.spawn(rack.head, [process.execPath, "-e", 'net.createServer().listen(8470, "127.0.0.1")']);
-  const listening = async (): Promise<string> => (await rack.exec(rack.head, ["ss", "-Hltn"])).stdout;
-  await until("the port is taken", async () => (await listening()).includes(":8470 "));
   const head = createHeadProcess(rack, temporaryDirectory(t), { nfsBackend: "none" });
+  const reserve = async (): Promise<number> =>
+    Number(/^process (\d+) /.exec((await head.provision("serve", "--reserve-port")).stdout)?.[1]);
+  const request = () =>
+    rack.exec(rack.head, ["curl", "-s0", "http://127.0.0.1:8470/metrics"], { reject: false });
+  const first = await reserve();
   await head.start();
-  const api = await apiOf(head);
-  assert.ok(api !== undefined && "url" in api);
-  const { host, port } = new URL(api.url);
-  assert.notEqual(port, "8470");
-  assert.deepEqual((await listening()).match(new RegExp(`\\S+:${port}\\b`, "g")), [`127.0.0.1:${port}`]);
-  assert.match(
-    (await rack.exec(rack.head, ["curl", "-s", `http://${host}/metrics`])).stdout,
-    /"unauthenticated"/,
-  );
+  assert.match((await request()).stdout, /"unauthenticated"/);
+  // The head restarts the unit of the reservation while it listens.
+  process.kill(first);
+  const second = await reserve();
+  t.after(() => orUndefined(() => process.kill(second)));
   await head.stop();
+  assert.equal((await request()).exitCode, 7);
+  for (const address of ["127.0.0.1", "::1", "0.0.0.0", "::"]) {
+    const attempt = await rack.exec(rack.head, usersServer(address), { reject: false });
+    assert.match(attempt.stderr, /EADDRINUSE/, address);
+  }
 });
 
 test("doctor reports a certificate that expires soon, or whose key is missing or belongs to another", async (t) => {

@@ -7,7 +7,7 @@ import type { ApiListener } from "./listener.ts";
 
 const accountCheckMs = 5000;
 
-/** Runs the API's TCP listener, and ends the sessions of people who have left. It is shown only if its certificate or a token needs attention. */
+/** Runs the API's TCP listener, and ends the sessions of people who have left. It is shown only if its port, its certificate or a token needs attention. */
 export function listenerComponent(
   listener: ApiListener,
   { tokens, logins }: Pick<UseCases, "tokens" | "logins">,

@@ -1,30 +1,37 @@
-import { X509Certificate } from "node:crypto";
+import { randomBytes, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import type { RequestListener, Server } from "node:http";
 import type { Server as TlsServer } from "node:https";
 import { type AddressInfo, isIPv6, type ListenOptions } from "node:net";
 import type { ApiConfig } from "../../state/config/config.ts";
 import { createBoundedServer, defaultConnectionLimits } from "../../netboot/http/server.ts";
-import { AppError, errnoOf, messageOf } from "../../base/lib/errors.ts";
+import { messageOf } from "../../base/lib/errors.ts";
 import { limits } from "../../base/lib/limits.ts";
 import type { Log } from "../../base/lib/log.ts";
+import { portInUse } from "../../base/net/device-socket.ts";
 import { trackConnections } from "../../base/net/open-connections.ts";
+import { ownerOfPort } from "../../base/net/port-owner.ts";
+import { hasTcpListener } from "../../base/net/tcp-sockets.ts";
 import type { ListenerStatus } from "../../state/model/responses/head.ts";
 import type { KeyPair } from "../../state/host/api-certificate.ts";
 import { every, type Loop } from "../../base/os/every.ts";
+import { execa } from "../../base/os/execa.ts";
 import type { HeadProblem } from "../../state/problems/open-problem.ts";
+import { apiPlaces, localhostAddresses } from "./port.ts";
 import { type RenewalMemory, ServedCertificate } from "./served-certificate.ts";
-
-const defaultPort = 8470;
 
 /** A connection that transfers nothing for this long is closed, so that a client that stops reading frees its slot. */
 const stalledMs = 300_000;
 
 type Options = {
+  /** A listening socket to use instead of the configured address. */
   descriptor?: number | undefined;
+  /** The systemd unit that reserves the port. */
+  portUnit?: string | undefined;
+  /** Lets the head start with an unusable certificate. */
   mayFail?: boolean;
   renewals?: RenewalMemory;
-  /** The interval at which the certificate's files are read. */
+  /** The interval at which the certificate's files are read, or a failed start is repeated. */
   refreshMs?: number;
 };
 
@@ -34,93 +41,121 @@ export type ApiListener = {
   stop: () => Promise<void>;
   /** Returns undefined if the listener is disabled or has not started. */
   status: () => ListenerStatus | undefined;
+  /** Returns the origin of login links, if it differs from the URL in the status. */
+  linkOrigin: () => string | undefined;
   port: () => number | undefined;
 };
 
-/**
- * Creates the TCP listener of the REST API and the dashboard. Without a configured port it takes the default port, or
- * a free one if that is in use. `descriptor` is a listening socket to use instead of the configured address. With `mayFail`, a
- * failure to start appears only in the status.
- */
+/** Creates the TCP listener of the REST API and the dashboard. A port that it cannot open is a problem, and does not keep nodes from booting. */
 export function createApiListener(
   config: ApiConfig,
   app: RequestListener,
   log: Log,
-  { descriptor, mayFail = false, renewals, refreshMs = 5000 }: Options = {},
+  { descriptor, portUnit, mayFail = false, renewals, refreshMs = 5000 }: Options = {},
 ): ApiListener {
-  let server: Server | undefined;
-  let closeConnections: (() => void) | undefined;
+  const servers: { server: Server; closeConnections: () => void }[] = [];
   let status: ListenerStatus | undefined;
   let certificate: ServedCertificate | undefined;
-  let renewing: Loop | undefined;
+  let loop: Loop | undefined;
+  let reserving: Promise<unknown> | undefined;
+  const address = (): AddressInfo | undefined => servers[0]?.server.address() as AddressInfo | undefined;
+  const isOpen = (): boolean => status !== undefined && "url" in status;
 
-  async function open(): Promise<string> {
+  // A user who has held a free port can have left a script in the browser, such as a service worker, which would read the next
+  // link to that origin. Links then get an origin that ends with this listener. Browsers resolve its name themselves (RFC 6761).
+  const isExposed = [descriptor, portUnit, config.tls, config.url].every((each) => each === undefined);
+  const linkHost = `${randomBytes(8).toString("hex")}.localhost`;
+
+  async function loadCertificate(): Promise<void> {
     const served = config.tls && new ServedCertificate(config.tls, renewals);
     await served?.load();
-    const keyPair = served?.keyPair;
-    const created = createBoundedServer(app, defaultConnectionLimits, keyPair);
-    created.maxConnections = limits.apiConnections;
-    created.timeout = stalledMs;
-    closeConnections = trackConnections(created);
-    await (descriptor === undefined ? bind(created, config, log) : listen(created, { fd: descriptor }));
-    server = created.on("error", (error) =>
-      log.error({ error: messageOf(error) }, "cannot accept an API connection"),
-    );
     certificate = served;
-    const use = (renewed: KeyPair): void => {
-      (created as TlsServer).setSecureContext(renewed);
-      log.info({ file: config.tls?.certificate }, "the API has loaded a renewed certificate");
-    };
-    const failure = "cannot follow the renewals of the API's certificate";
-    renewing = served && every({ intervalMs: refreshMs, log, failure }, () => served.refresh(use));
-    return config.url ?? urlOf(created.address() as AddressInfo, keyPair);
+  }
+
+  async function listen(place: ListenOptions | { fd: number }): Promise<void> {
+    const server = createBoundedServer(app, defaultConnectionLimits, certificate?.keyPair);
+    server.maxConnections = limits.apiConnections;
+    server.timeout = stalledMs;
+    const closeConnections = trackConnections(server);
+    await once(server.listen(place), "listening");
+    server.on("error", (error) => log.error({ error: messageOf(error) }, "cannot accept an API connection"));
+    servers.push({ server, closeConnections });
+  }
+
+  async function bind(): Promise<void> {
+    for (const { address: host, port } of apiPlaces(config)) {
+      // The option that admits this listener beside the reservation would also admit it beside another head.
+      if (hasTcpListener(host, port)) throw portInUse(port, ownerOfPort(port));
+      await listen({ host, port: address()?.port ?? port, reusePort: true });
+    }
+    // The configuration may name another port than when the unit started.
+    if (portUnit !== undefined) reserving = execa("systemctl", ["restart", portUnit], { reject: false });
+  }
+
+  async function open(): Promise<void> {
+    try {
+      if (certificate === undefined) await loadCertificate();
+      await (descriptor === undefined ? bind() : listen({ fd: descriptor }));
+      status = { url: config.url ?? urlOf(address() as AddressInfo, certificate?.keyPair) };
+      log.info(status, "the REST API and the dashboard are available");
+    } catch (error) {
+      await close();
+      const problem = messageOf(error);
+      if (status === undefined)
+        log.warn({ problem }, "the REST API and the dashboard are not available over TCP");
+      status = { problem };
+    }
+  }
+
+  async function close(): Promise<void> {
+    const closing = servers.splice(0).map(({ server, closeConnections }) => {
+      const closed = once(server.close(), "close");
+      closeConnections();
+      return closed;
+    });
+    await Promise.all(closing);
+  }
+
+  function useRenewed(keyPair: KeyPair): void {
+    for (const { server } of servers) (server as TlsServer).setSecureContext(keyPair);
+    log.info({ file: config.tls?.certificate }, "the API has loaded a renewed certificate");
   }
 
   return {
     start: async () => {
       if (!config.enabled) return;
-      try {
-        status = { url: await open() };
-        log.info(status, "the REST API and the dashboard are available");
-      } catch (error) {
-        // A listener that the administrator did not configure must not keep nodes from booting.
-        if (!mayFail && (config.port !== undefined || config.tls !== undefined)) throw error;
-        status = { problem: messageOf(error) };
-        log.warn(status, "the REST API and the dashboard are not available over TCP");
-      }
+      if (!mayFail) await loadCertificate();
+      await open();
+      const failure = "cannot follow the renewals of the API's certificate";
+      loop = every({ intervalMs: refreshMs, log, failure }, async () => {
+        await (isOpen() ? certificate?.refresh(useRenewed) : open());
+      });
     },
     stop: async () => {
-      const closed = server?.listening === true ? once(server.close(), "close") : undefined;
-      closeConnections?.();
+      await Promise.all([loop?.stop(), reserving]);
       status = certificate = undefined;
-      await Promise.all([closed, renewing?.stop()]);
+      await close();
     },
     status: () =>
-      status && certificate ? { ...status, certificateExpiresAtMs: certificate.expiresAtMs } : status,
-    problems: () => certificate?.problems() ?? [],
-    port: () => (server?.address() as AddressInfo | null | undefined)?.port,
+      status && "url" in status && certificate
+        ? { ...status, certificateExpiresAtMs: certificate.expiresAtMs }
+        : status,
+    linkOrigin: () =>
+      isExposed && localhostAddresses.includes(config.address)
+        ? `http://${linkHost}:${address()?.port}`
+        : undefined,
+    problems: () =>
+      status !== undefined && "problem" in status
+        ? [
+            {
+              kind: "api-port",
+              subject: "",
+              text: `the REST API and the dashboard are not served: ${status.problem}`,
+            },
+          ]
+        : (certificate?.problems() ?? []),
+    port: () => address()?.port,
   };
-}
-
-async function bind(server: Server, { address: host, port }: ApiConfig, log: Log): Promise<void> {
-  try {
-    await listen(server, { host, port: port ?? defaultPort });
-  } catch (error) {
-    if (port !== undefined || errnoOf(error) !== "EADDRINUSE")
-      throw new AppError("environment", `cannot open the API's TCP port: ${messageOf(error)}`, {
-        hint: "change api.address or api.port in the configuration",
-        cause: error,
-      });
-    log.warn(
-      { port: defaultPort },
-      "the API's default port is in use; using a free one (set api.port to choose)",
-    );
-    await listen(server, { host, port: 0 });
-  }
-}
-
-async function listen(server: Server, place: ListenOptions | { fd: number }): Promise<void> {
-  await once(server.listen(place), "listening");
 }
 
 /** With TLS, the host is a name that the certificate is valid for, if it has one. */

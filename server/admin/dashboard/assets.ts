@@ -19,6 +19,7 @@ function assets(): Readonly<Record<string, Asset>> {
       ...styles.map((name) => join(templateDirectory("web"), "styles", `${name}.css`)),
     ),
     script: own("dashboard.js"),
+    session: own("session.js"),
     theme: own("theme.js"),
     icon: own("icon.svg"),
     htmx: readAsset("htmx.js", htmxScript()),

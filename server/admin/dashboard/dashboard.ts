@@ -20,7 +20,7 @@ import { LivePages, sendReload } from "./live-pages.ts";
 import { pages } from "./pages/page-table.ts";
 import type { Page, PageView } from "./pages/page.ts";
 import { sendError, sendPage, sendTemplate } from "./responses.ts";
-import { requireCsrfToken, requireSameOrigin, SessionCookies } from "./sessions.ts";
+import { dropSessionPath, requireCsrfToken, requireSameOrigin, SessionCookies } from "./sessions.ts";
 import { renderRegions } from "./templates.ts";
 import { type Values, valuesOf } from "./text.ts";
 
@@ -61,7 +61,10 @@ export function createDashboard(
       sendError(response.req, response, error, sessions.of(response.req)),
     ),
   );
-  return app;
+  return (request, response) => {
+    dropSessionPath(request);
+    app(request, response);
+  };
 }
 
 function addressKey(request: Request): string {
@@ -80,8 +83,9 @@ function loginRoutes({ useCases: { logins }, sessions, limiters, log }: Deps): R
   const failures = limiters.create(limits.failedLoginsPerMinute, "failed logins", addressKey);
   router.get("/login", (request, response) => {
     const code = valuesOf(request.query)("code");
-    if (code === "" && sessions.of(request) !== undefined) return response.redirect(303, "/");
-    sendPage(response, { template: "login", title: "Log in", data: { code } });
+    const session = sessions.of(request);
+    if (code === "" && session !== undefined) return response.redirect(303, `${session.path}/`);
+    sendPage(response, { template: "login", title: "Log in", data: { code } }, { resumes: code === "" });
   });
   router.post(
     "/login",
@@ -101,8 +105,8 @@ function loginRoutes({ useCases: { logins }, sessions, limiters, log }: Deps): R
         { caller: login.caller.name, role: login.caller.role, address: request.ip },
         "dashboard login",
       );
-      // A path that starts with two slashes, or with a backslash after one, would lead to another host.
-      response.redirect(303, /^\/[a-z?][!-~]*$/.test(values("next")) ? values("next") : "/");
+      // Without the session's path, one that starts with two slashes or with a backslash would lead to another host.
+      response.redirect(303, login.path + (/^\/[a-z?][!-~]*$/.test(values("next")) ? values("next") : "/"));
     },
   );
   return router;

@@ -7,11 +7,11 @@ import { errorView } from "./error-view.ts";
 import type { Session } from "../use-cases/sessions.ts";
 import { render } from "./templates.ts";
 
-/** Sends a page in the layout. Without a session, the layout has no navigation. */
+/** Sends a page in the layout. Without a session, the layout has no navigation. With `resumes`, a browser that has a session continues to its path. */
 export function sendPage(
   response: Response,
   { template, title, data }: PageView,
-  { session, section }: { session?: Session | undefined; section?: string } = {},
+  { session, section, resumes }: { session?: Session | undefined; section?: string; resumes?: boolean } = {},
 ): void {
   const { html: body, regions } = render(template, data);
   const navigation = [...Map.groupBy(pages, (page) => page.section)].map(([name, [first]]) => ({
@@ -24,11 +24,13 @@ export function sendPage(
     body,
     navigation,
     assets: assetUrls(),
+    resumes,
     isLive: regions.size > 0,
     session: session && {
       user: session.caller.name,
       role: session.caller.role,
       csrfToken: session.csrfToken,
+      path: session.path,
     },
   });
 }
@@ -54,7 +56,11 @@ export function sendError(
   } else if (error.code === "unauthenticated" || request.path === "/login") {
     const isAttempt = request.path === "/login";
     const next = isAttempt ? "" : request.originalUrl;
-    sendPage(response, { template: "login", title: "Log in", data: isAttempt ? data : { next } });
+    sendPage(
+      response,
+      { template: "login", title: "Log in", data: isAttempt ? data : { next } },
+      { resumes: !isAttempt },
+    );
   } else {
     sendPage(response, { template: "error", title: data.title, data }, { session });
   }

@@ -1,4 +1,5 @@
 import { hash, timingSafeEqual } from "node:crypto";
+import type { IncomingMessage } from "node:http";
 import type { CookieOptions, Request, Response } from "express";
 import { AppError } from "../../base/lib/errors.ts";
 import { type Login, type Session, sessionLifetimeMs, type Sessions } from "../use-cases/sessions.ts";
@@ -15,7 +16,10 @@ export class SessionCookies {
   start(login: Login, request: Request, response: Response): void {
     this.#sessions.end([this.of(request) ?? []].flat());
     const secret = this.#sessions.start(login, request.ip ?? "");
-    response.cookie(cookieName(request), secret, { ...cookieOptions(request), maxAge: sessionLifetimeMs });
+    response.cookie(cookieName(request), secret, {
+      ...cookieOptions(request, login),
+      maxAge: sessionLifetimeMs,
+    });
   }
 
   /** Returns the session of a request, if it has a valid one. */
@@ -28,8 +32,13 @@ export class SessionCookies {
 
   end(session: Session, request: Request, response: Response): void {
     this.#sessions.end([session]);
-    response.clearCookie(cookieName(request), cookieOptions(request));
+    response.clearCookie(cookieName(request), cookieOptions(request, session));
   }
+}
+
+/** Removes a session's path from the URL, so that no route, log or page sees it. */
+export function dropSessionPath(request: IncomingMessage): void {
+  request.url = request.url?.replace(/^\/s\/\w+\/?/, "/");
 }
 
 /** @throws AppError("forbidden") if the browser reports that a page of another origin sent the request */
@@ -54,8 +63,9 @@ function cookieName(request: Request): string {
   return `provision${/:(\d{1,5})$/.exec(request.get("host") ?? "")?.[1] ?? ""}`;
 }
 
-/** Behind a reverse proxy, only the origin shows that the browser uses HTTPS. */
-function cookieOptions(request: Request): CookieOptions {
+/** The secret path keeps the cookie from users' servers on the other ports of the host. */
+function cookieOptions(request: Request, { path }: Login): CookieOptions {
+  // Behind a reverse proxy, only the origin shows that the browser uses HTTPS.
   const secure = request.secure || (request.get("origin") ?? "").startsWith("https:");
-  return { httpOnly: true, sameSite: "lax", secure };
+  return { httpOnly: true, sameSite: "lax", secure, path };
 }

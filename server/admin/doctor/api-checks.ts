@@ -8,7 +8,7 @@ import { type Check, fail, ok, warn } from "../../state/model/check.ts";
 
 const renewBeforeMs = 14 * 86_400_000;
 
-/** Checks the TCP listener of a running head, and the certificate that the next start would use. A running head reports the expiry itself. */
+/** Checks the certificate that the next start would use. A running head reports the expiry itself. */
 export function apiChecks(
   { enabled, tls }: ApiConfig,
   listener: ListenerStatus | undefined,
@@ -16,12 +16,7 @@ export function apiChecks(
 ): Check[] {
   const servedUntilMs =
     listener !== undefined && "url" in listener ? listener.certificateExpiresAtMs : undefined;
-  return [
-    ...(listener !== undefined && "problem" in listener
-      ? [warn("REST API", listener.problem, "check api.address, then restart the head")]
-      : []),
-    ...(enabled && tls !== undefined ? certificateChecks(tls, servedUntilMs, nowMs) : []),
-  ];
+  return enabled && tls !== undefined ? certificateChecks(tls, servedUntilMs, nowMs) : [];
 }
 
 function certificateChecks(

@@ -20,6 +20,9 @@ export const bashCompletionDirectory = "/etc/bash_completion.d";
 
 export const unitName = "provision.service";
 
+/** Keeps the API's port bound while the head is stopped. */
+export const portUnitName = "provision-port.service";
+
 /** The unit of a checkout or an npm package. It takes precedence over the Debian package's. */
 export const localUnit = `/etc/systemd/system/${unitName}`;
 

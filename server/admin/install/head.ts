@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { AppError } from "../../base/lib/errors.ts";
 import { removeHint } from "../../base/os/system-packages.ts";
 import { exportsFile } from "../../netboot/nfs/kernel.ts";
-import { headUnitFile } from "../../paths.ts";
+import { unitDirectory } from "../../paths.ts";
 import { applyFeature, type Change, installedFeatures, undoFeature } from "./changes.ts";
 import { readState } from "./files.ts";
 import {
@@ -15,6 +15,8 @@ import {
   localUnit,
   packagedCommand,
   packagedUnit,
+  portUnitName,
+  unitName,
 } from "./head-layout.ts";
 import { restoreArpSettings } from "./leftover-arp.ts";
 import { removeLeftoverExports } from "./leftover-exports.ts";
@@ -103,10 +105,17 @@ function localChanges(session: Session, source: Exclude<Source, { kind: "deb" }>
       (name) => ({ type: "link", path: `${linkDirectory}/${name}`, target: `${directory}/${name}` }) as const,
     )
     .filter(({ path }) => source.kind !== "npm" || !isLinkOfNpm(session, path));
-  const unit = readFileSync(headUnitFile, "utf8").replace(packagedCommand, `${linkDirectory}/provision`);
+  const units = [unitName, portUnitName].map((name): Change => ({
+    type: "file",
+    path: `${dirname(localUnit)}/${name}`,
+    content: readFileSync(`${unitDirectory}/${name}`, "utf8").replace(
+      packagedCommand,
+      `${linkDirectory}/provision`,
+    ),
+  }));
   return [
     ...links,
-    { type: "file", path: localUnit, content: unit },
+    ...units,
     { type: "file", path: `${bashCompletionDirectory}/provision`, content: completion.bash },
     { type: "file", path: `${bashCompletionDirectory}/mon`, content: completion.mon },
     { type: "file", path: "/usr/local/share/zsh/site-functions/_provision", content: completion.zsh },

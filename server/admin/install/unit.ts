@@ -4,7 +4,7 @@ import { AppError } from "../../base/lib/errors.ts";
 import { mountedRoots } from "../../netboot/nfs/root-mounts.ts";
 import { execa } from "../../base/os/execa.ts";
 import { readState, removeFile, writeState } from "./files.ts";
-import { localUnit, packagedUnit, unitName } from "./head-layout.ts";
+import { localUnit, packagedUnit, portUnitName, unitName } from "./head-layout.ts";
 import type { Session } from "./session.ts";
 
 /** The link that `systemctl enable` creates. */
@@ -37,7 +37,8 @@ export async function stopUnit(session: Session): Promise<void> {
     session.report({ action: "stop", type: "service", name: unitName });
   }
   if (!hasSystemd(session) || session.dryRun) return;
-  // Both fail if there is nothing to do.
+  // These fail if there is nothing to do.
+  await execa("systemctl", ["stop", portUnitName], { reject: false });
   for (const verb of ["kill", "reset-failed"]) await execa("systemctl", [verb, unitName], { reject: false });
   for (const mountPoint of mountedRoots()) await execa("umount", ["--lazy", mountPoint], { reject: false });
 }

@@ -51,6 +51,7 @@ export type RunningHead = {
   hasStarted: () => boolean;
   /** Returns the state of the TCP listener of the REST API and the dashboard, if it is enabled. */
   listener?: () => ListenerStatus | undefined;
+  linkOrigin?: () => string | undefined;
   slurm?: SlurmSupervisor;
   /** Returns true while the head's agent waits for its jobs before it is replaced. */
   hasOutdatedAgent?: () => boolean;

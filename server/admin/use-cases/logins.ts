@@ -13,14 +13,14 @@ import type { TokenUseCases } from "./tokens.ts";
 export class LoginUseCases {
   readonly sessions: Sessions;
   readonly #lookUp: typeof localAccount;
-  readonly #status: Pick<StatusUseCases, "listener">;
+  readonly #status: Pick<StatusUseCases, "listener" | "linkOrigin">;
   readonly #tokens: TokenUseCases;
   readonly #clock: Clock;
   /** Unused links by the hash of their code, oldest first. */
   readonly #links = new Map<string, Login & { endMs: number }>();
 
   constructor(
-    status: Pick<StatusUseCases, "listener">,
+    status: Pick<StatusUseCases, "listener" | "linkOrigin">,
     tokens: TokenUseCases,
     clock: Clock = monotonicClock,
     lookUp = localAccount,
@@ -47,7 +47,8 @@ export class LoginUseCases {
     const lifetimeMs = limits.loginLinkMinutes * 60_000;
     const [endMs, expiresAtMs] = [this.#clock.nowMs() + lifetimeMs, systemClock.nowMs() + lifetimeMs];
     this.#links.set(hash("sha256", code), { ...login, endMs });
-    return { url: `${listener.url}/login?code=${code}`, user: caller.name, role, expiresAtMs };
+    const url = `${this.#status.linkOrigin() ?? listener.url}${login.path}/login?code=${code}`;
+    return { url, user: caller.name, role, expiresAtMs };
   }
 
   /** Uses up the code of a link. @throws AppError("unauthenticated") */
@@ -126,7 +127,11 @@ export class LoginUseCases {
   }
 
   #loginOf(caller: Caller): Login {
-    return { caller, isValid: this.#tokens.validityOf(caller) };
+    return {
+      caller,
+      isValid: this.#tokens.validityOf(caller),
+      path: `/s/${randomBytes(16).toString("hex")}`,
+    };
   }
 }
 

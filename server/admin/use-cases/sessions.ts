@@ -6,7 +6,13 @@ import type { Caller } from "../../state/model/access.ts";
 import type { SessionResponse } from "../../state/model/responses/tokens.ts";
 
 /** The right to use the dashboard. It ends with its API token, or when its `account` is no longer what it was at the login. */
-export type Login = { caller: Caller; isValid: () => boolean; account?: LocalAccount & { name: string } };
+export type Login = {
+  caller: Caller;
+  isValid: () => boolean;
+  account?: LocalAccount & { name: string };
+  /** The secret prefix of the session's URLs, to which its cookie is limited. */
+  path: string;
+};
 
 export type Session = Login & {
   /** The hash of the cookie. */

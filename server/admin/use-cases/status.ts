@@ -26,6 +26,11 @@ export class StatusUseCases {
     return this.#deps.running()?.listener?.();
   }
 
+  /** Returns the origin of login links, if it differs from the listener's URL. */
+  linkOrigin(): string | undefined {
+    return this.#deps.running()?.linkOrigin?.();
+  }
+
   async get(): Promise<StatusResponse> {
     const { length: leases } = await listLeases(this.#deps);
     const deps = this.#deps;

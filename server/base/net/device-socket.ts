@@ -29,6 +29,8 @@ export type DeviceAddress = {
   port: number;
   /** Beside other sockets of this port that allow it too; each has what is broadcast. */
   isShared?: boolean;
+  /** Shares the port with other sockets of the same user that have this option (SO_REUSEPORT, socket(7)). */
+  reusesPort?: boolean;
   /** Lets the socket bind an IPv4 address that the machine does not have yet (IP_FREEBIND, ip(7)). */
   mayLackAddress?: boolean;
 };
@@ -41,6 +43,7 @@ const SO_REUSEADDR = 2;
 const SO_BROADCAST = 6;
 const SO_SNDBUF = 7;
 const SO_RCVBUF = 8;
+const SO_REUSEPORT = 15;
 const SO_SNDBUFFORCE = 32;
 const SO_RCVBUFFORCE = 33;
 const IPPROTO_IP = 0;
@@ -89,11 +92,21 @@ export function deviceTcpListener(place: DeviceAddress): { fd: number } {
   return { fd };
 }
 
+/** Returns a TCP socket that is bound but does not listen. With `reusesPort`, only its own user can then listen there. */
+export function deviceTcpReservation(place: DeviceAddress): number {
+  const libc = sharedLibc();
+  const fd = openBound(libc, SOCK_STREAM, place);
+  // The option lets the socket bind beside closing connections, but would let every user listen beside it.
+  setInteger(libc, fd, SO_REUSEADDR, 0, place);
+  return fd;
+}
+
 function openBound(libc: Libc, type: number, place: DeviceAddress): number {
   const family = isIpv6(place.address) ? AF_INET6 : AF_INET;
   const fd = libc.socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   check(libc, fd, undefined, "socket", place);
   if (type === SOCK_STREAM || place.isShared === true) setInteger(libc, fd, SO_REUSEADDR, 1, place);
+  if (place.reusesPort === true) setInteger(libc, fd, SO_REUSEPORT, 1, place);
   const device = Buffer.from(`${place.device}\0`);
   check(
     libc,
@@ -205,7 +218,7 @@ function socketError(name: string, call: string, place: DeviceAddress): AppError
   return new AppError("environment", `cannot open ${where}: ${call}: ${name}`);
 }
 
-function portInUse(port: number, owner: string | undefined): AppError {
+export function portInUse(port: number, owner: string | undefined): AppError {
   const by = owner === undefined ? "" : ` by ${owner}`;
   return new AppError("environment", `port ${port} is already in use${by}`, {
     hint: "stop the process that uses it, or set a different port in the configuration",

@@ -2,6 +2,8 @@ import { z } from "zod";
 import { described, optional } from "../../base/lib/described.ts";
 import { absolutePath, port, toggle } from "./field-types.ts";
 
+export const defaultApiPort = 8470;
+
 const addressText = "expected an IP address such as 127.0.0.1, 0.0.0.0 or ::";
 const urlText = "expected a URL without a path, such as https://head.example.org:8470";
 const url = z
@@ -27,12 +29,12 @@ export const apiSchema = z
     enabled: toggle(true, "Whether to listen. The Unix socket works regardless."),
     address: described(
       z.string(addressText).refine(isIpAddress, addressText).default("127.0.0.1"),
-      "The IP address to listen on. Any other than a loopback address requires `tls`.",
+      "The IP address to listen on. 127.0.0.1 and ::1 each include the other. Any other than a loopback address requires `tls`.",
     ),
     port: optional(
       port,
-      "The TCP port. If unset, the head uses 8470, or a free port if that one is in use.",
-      8470,
+      `The TCP port. The default is ${defaultApiPort}. While it is in use, the head serves its nodes and reports a problem.`,
+      defaultApiPort,
     ),
     tls: optional(tls, "The certificate and key for HTTPS. If unset, the listener uses plain HTTP."),
     url: optional(

@@ -336,6 +336,13 @@ export const headKinds = {
     level: "notice",
     check: "HTTP service",
   },
+  "api-port": {
+    meaning: "The head cannot open the port of the REST API and the dashboard",
+    remedy:
+      "stop the process that uses the port, or change api.address or api.port; if a user has opened it, replace the tokens that were sent there",
+    level: "fail",
+    check: "REST API",
+  },
   "api-certificate": {
     meaning: "The API's certificate expires soon, or its renewed files cannot be used",
     remedy: "renew the files in api.tls; the head loads them by itself",

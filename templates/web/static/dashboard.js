@@ -4,6 +4,8 @@ const { htmx } = window;
 const byId = (id) => document.getElementById(id);
 const dialog = byId("dialog");
 const title = document.title;
+/** Requests carry the session's cookie only below this path (session.js). */
+const { session = "" } = document.documentElement.dataset;
 
 // Live updates
 
@@ -34,7 +36,7 @@ function connect() {
   clearTimeout(outageTimer);
   if (document.hidden || !("live" in document.body.dataset)) return;
   let hasFailed = false;
-  stream = new EventSource(`/live${location.pathname}${location.search}`);
+  stream = new EventSource(`${session}/live${location.pathname}${location.search}`);
   stream.addEventListener("region", ({ data }) => {
     const { id, html } = JSON.parse(data);
     const target = byId(id);
@@ -78,6 +80,19 @@ function showFailure(text) {
 
 document.addEventListener("htmx:config:request", ({ detail }) => {
   detail.ctx.request.headers["X-CSRF-Token"] = document.body.dataset.csrf;
+  detail.ctx.request.action = session + detail.ctx.request.action;
+});
+
+document.addEventListener("htmx:before:history:update", ({ detail }) => {
+  detail.history.path = detail.history.path.replace(session, "");
+});
+
+// A link keeps its plain address, so that a copy of it reveals nothing. A plain click skips the detour through the login page.
+document.addEventListener("click", (event) => {
+  const link = event.target.closest('a[href^="/"]');
+  if (link === null || event.altKey || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  event.preventDefault();
+  location.assign(session + link.getAttribute("href"));
 });
 
 document.addEventListener("htmx:error", () =>
@@ -187,6 +202,10 @@ document.addEventListener("keydown", (event) => {
   else byId("range").focus();
 });
 
+// A login ends the browser's former session, whose cookie it must carry for that.
+document
+  .querySelector('form[action="/login"]')
+  ?.setAttribute("action", `${localStorage.getItem("session") ?? ""}/login`);
 // A login link is used by a POST request, so that a program that previews the link does not use it up.
 byId("link-login")?.submit();
 showSelection();

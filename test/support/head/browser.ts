@@ -33,7 +33,7 @@ export function launchBrowser(inside?: { namespace: string; directory: string })
       "--disable-background-networking",
       "--disable-component-update",
       "--disable-sync",
-      "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+      "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE *.localhost",
     ],
   });
 }
@@ -50,7 +50,8 @@ export async function openPage(browser: Browser): Promise<{ page: Page; errors: 
       errors.push(message.text());
   });
   page.on("request", (request) => {
-    if (new URL(request.url()).hostname !== "127.0.0.1") errors.push(`request to ${request.url()}`);
+    if (!/^127\.0\.0\.1$|\.localhost$/.test(new URL(request.url()).hostname))
+      errors.push(`request to ${request.url()}`);
   });
   return { page, errors };
 }

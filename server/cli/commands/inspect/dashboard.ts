@@ -14,7 +14,6 @@ A viewer can only look. An operator can also drain, reboot and power nodes. An a
   examples: [
     ["provision dashboard", "print a link for yourself"],
     ["provision dashboard --role viewer", "print a link for a wall display"],
-    ['xdg-open "$(sudo provision dashboard)"', "open the dashboard in a browser on this machine"],
   ],
   exitStatus: ["0  success", "1  the head is not running, or does not serve the dashboard", "2  usage error"],
 };
@@ -31,7 +30,8 @@ export function addDashboard(program: Command, context: CliContext): void {
       `The link works once, within ${limits.loginLinkMinutes} minutes, with the role ${link.role}.`,
     );
     const { hostname, port } = new URL(link.url);
-    if (hostname.startsWith("127."))
-      run.terminal.err(`From another machine, first run: ssh -N -L ${port}:${hostname}:${port} THIS-MACHINE`);
+    const address = hostname.endsWith(".localhost") ? "localhost" : hostname;
+    if (/^(?:127\.|localhost$)/.test(address) && port !== "")
+      run.terminal.err(`From another machine, first run: ssh -N -L ${port}:${address}:${port} THIS-MACHINE`);
   });
 }

@@ -1,5 +1,7 @@
 import type { Command } from "commander";
-import { readWitnessDirectory } from "../../../state/config/load.ts";
+import { orUndefined } from "../../../base/lib/errors.ts";
+import { apiSchema } from "../../../state/config/api-schema.ts";
+import { loadUsableConfig, readWitnessDirectory } from "../../../state/config/load.ts";
 import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 
@@ -26,6 +28,8 @@ Ctrl-C or SIGTERM shuts the head down cleanly. It is also safe to kill: every ac
   ],
 };
 
+type Options = { proxy?: boolean; interfaceTimeout: number; reservePort?: boolean };
+
 export function addServe(program: Command, context: CliContext): void {
   const command = define(program, "serve", text)
     .option(
@@ -37,8 +41,16 @@ export function addServe(program: Command, context: CliContext): void {
       "how long to wait for the interface and its addresses at the start; 0 fails at once (default: 60)",
       wholeNumber(0, 999_999),
       60,
-    );
-  act<{ proxy?: boolean; interfaceTimeout: number }>(command, text, "other", context, async (run) => {
+    )
+    .option("--reserve-port", "start no head, but leave a process that keeps other users off the API's port");
+  act<Options>(command, text, "other", context, async (run) => {
+    if (run.options.reservePort === true) {
+      // A head is often stopped because its configuration has an error, and the port must be reserved then too.
+      const api = orUndefined(() => loadUsableConfig(run.configFile()).config.api) ?? apiSchema.parse({});
+      const { reserveApiPort } = await import("../../../admin/api/port.ts");
+      if (api.enabled) run.terminal.out(`process ${await reserveApiPort(api)} reserves the API's port`);
+      return 0;
+    }
     const { serve } = await import("../../../wiring/main.ts");
     const isWitness = readWitnessDirectory(run.configFile()) !== undefined;
     return serve(isWitness ? run.configFile() : run.config().file, {

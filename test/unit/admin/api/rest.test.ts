@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer, get, type IncomingMessage } from "node:http";
+import { get, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { createInterface } from "node:readline";
 import { test, type TestContext } from "node:test";
 import express from "express";
 import { streamEvents } from "../../../../server/admin/api/event-stream.ts";
+import { until } from "../../../support/general/until.ts";
 import { createApiListener } from "../../../../server/admin/api/listener.ts";
 import { problemDetailsSchema } from "../../../../server/state/model/responses/errors.ts";
 import { type Core, openCore } from "../../../../server/wiring/core.ts";
@@ -230,16 +231,9 @@ test("the configuration requires TLS for every address other than loopback", () 
     );
 });
 
-test("a configured port that is in use, or an unusable certificate, stops the start with the reason", async (t) => {
-  const rival = createServer().listen(0, "127.0.0.1");
-  t.after(() => rival.close());
-  await once(rival, "listening");
+test("an unusable certificate stops the start with the reason", async (t) => {
   const start = (api: object): Promise<void> =>
     createApiListener({ enabled: true, address: "127.0.0.1", ...api }, () => undefined, silentLog).start();
-  await assert.rejects(
-    start({ port: (rival.address() as AddressInfo).port }),
-    /cannot open the API's TCP port: .*in use/,
-  );
   for (const file of [`${temporaryDirectory(t)}/missing`, import.meta.filename])
     await assert.rejects(
       start({ port: 0, tls: { certificate: file, key: file } }),
@@ -247,12 +241,23 @@ test("a configured port that is in use, or an unusable certificate, stops the st
     );
 });
 
-test("in a takeover, a configured port that is in use is only reported", async (t) => {
-  const rival = createServer().listen(0, "127.0.0.1");
-  t.after(() => rival.close());
-  await once(rival, "listening");
-  const api = { enabled: true, address: "127.0.0.1", port: (rival.address() as AddressInfo).port };
-  const listener = createApiListener(api, () => undefined, silentLog, { mayFail: true });
-  await listener.start();
-  assert.match(JSON.stringify(listener.status()), /"problem":"cannot open the API's TCP port/);
+test("a port that another head has is a problem, until the listener has opened it by itself", async (t) => {
+  const create = (port: number) =>
+    createApiListener({ enabled: true, address: "127.0.0.1", port }, () => undefined, silentLog, {
+      refreshMs: 20,
+    });
+  const first = create(0);
+  await first.start();
+  const port = first.port() ?? 0;
+  const second = create(port);
+  t.after(() => Promise.all([first.stop(), second.stop()]));
+  await second.start();
+  assert.partialDeepStrictEqual(second.problems(), [{ kind: "api-port" }]);
+  assert.match(JSON.stringify(second.status()), new RegExp(`"problem":"port ${port} is already in use`));
+  assert.equal(second.port(), undefined);
+  const formerOrigin = first.linkOrigin();
+  await first.stop();
+  await until("the port is open", () => second.port() === port && second.problems().length === 0);
+  assert.match(second.linkOrigin() ?? "", new RegExp(`^http://\\w{16}\\.localhost:${port}$`));
+  assert.notEqual(second.linkOrigin(), formerOrigin);
 });

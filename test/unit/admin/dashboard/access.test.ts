@@ -57,7 +57,7 @@ test("every role sees every page, and only its own actions as buttons and in eve
 test("provision dashboard prints a link that works once, with the role that was asked for", async (t) => {
   const { run, send, logInWith, url } = await serveDashboard(t);
   const link = (await run("dashboard", "--role", "operator")).trim();
-  assert.ok(link.startsWith(`${url}/login?code=`));
+  assert.match(link, new RegExp(`^${url}/s/\\w{32}/login\\?code=`));
   // Opening the link, as a chat program does for its preview, does not use it up.
   assert.equal((await send(link.slice(url.length))).headers.get("set-cookie"), null);
   const fields = { code: new URL(link).searchParams.get("code") ?? "" };
@@ -132,7 +132,8 @@ test("the cookie and the content security policy are strict, and a login leads o
   const logIn = async (next: string, headers = {}) =>
     send("/login", { fields: { code: await newCode(core), next }, headers });
   const { headers } = await logIn("/nodes?range=n1");
-  assert.equal(headers.get("location"), "/nodes?range=n1");
+  const [, path] = /^(\/s\/\w{32})\/nodes\?range=n1$/.exec(headers.get("location") ?? "") ?? [];
+  assert.match(headers.get("set-cookie") ?? "", new RegExp(`; Path=${path};`));
   assert.match(headers.get("set-cookie") ?? "", /HttpOnly; SameSite=Lax/);
   assert.match(
     headers.get("content-security-policy") ?? "",
@@ -140,7 +141,7 @@ test("the cookie and the content security policy are strict, and a login leads o
   );
   assert.equal(headers.get("cache-control"), "no-store");
   for (const next of ["//example.org", String.raw`/\example.org`, "/\t/example.org", "https://example.org"])
-    assert.equal((await logIn(next)).headers.get("location"), "/", next);
+    assert.match((await logIn(next)).headers.get("location") ?? "", /^\/s\/\w+\/$/, next);
   const proxied = await logIn("", { origin: "https://head.example.org", "sec-fetch-site": "same-origin" });
   assert.match(proxied.headers.get("set-cookie") ?? "", /; Secure/);
 });

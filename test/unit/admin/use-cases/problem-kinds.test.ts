@@ -138,6 +138,7 @@ const cases = {
     return () => run("set-group", "all", "--setting", "files./etc/krb5.keytab.mode=0644");
   },
   "shared-space": returned("shared", "shared-space"),
+  "api-port": returned("listener", "api-port"),
   "api-certificate": returned("listener", "api-certificate"),
   ...Object.fromEntries(Object.keys(reportedKinds).map((kind) => [kind, agentReports(kind)])),
   other: agentReports("constructor"),
