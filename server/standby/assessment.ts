@@ -23,6 +23,8 @@ export type PairChecks = {
   /** These two return why a handover must not start: because of the standby, or of this head's nodes or configuration. */
   standbyRefusal: () => PairProblem | undefined;
   ownRefusal: () => PairProblem | undefined;
+  /** Returns the writable exports that the other head would leave out. */
+  lostExports: () => readonly string[];
 };
 
 export type AssessmentDeps = {

@@ -13,8 +13,8 @@ type Observation = {
   sinceMs: number;
 };
 
-/** `waitMs` is how long the previous head may still be serving. It is zero unless the term was taken from a live head. */
-export type Victory = { term: Term; waitMs: number };
+/** `waitMs` is how long the previous head may still be serving. It is zero unless the term was taken from a live head. `predecessor` is that head's name. */
+export type Victory = { term: Term; waitMs: number; predecessor: string | undefined };
 
 const reads = [{ get: { key: keys.leader } }, { get: { key: keys.heartbeat } }];
 
@@ -105,6 +105,7 @@ export class Election {
     return {
       term: new Term(this.#etcd, leader, now.leaderRevision, sentAtMs),
       waitMs: this.#remainingMs(seen),
+      predecessor: seen.leader?.name,
     };
   }
 

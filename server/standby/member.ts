@@ -35,6 +35,8 @@ export type ActiveHead = {
   member: Member;
   fence: Fence;
   publisher: Pick<Publisher, "opened" | "check" | "append" | "diskFailed" | "loadLeases" | "saveLeases">;
+  /** The name of the head that had the previous term. */
+  predecessor: string | undefined;
   /** Must be called as soon as the NFS and HTTP servers listen. */
   onListening: () => void;
 };
@@ -286,7 +288,7 @@ export class HeadMember implements Member, Lifecycle {
   }
 
   async #startHead(leading: Leading, publisher: Publisher, over: AbortSignal): Promise<Lifecycle> {
-    const { term, waitMs } = leading;
+    const { term, waitMs, predecessor } = leading;
     const { beforeTakeover, createHead, afterStart } = this.#options;
     if (waitMs > 0) await pause(waitMs, over);
     over.throwIfAborted();
@@ -303,7 +305,11 @@ export class HeadMember implements Member, Lifecycle {
       );
     await term.confirm();
     try {
-      const head = await createHead(config, { member: this, fence: term, publisher, onListening }, over);
+      const head = await createHead(
+        config,
+        { member: this, fence: term, publisher, predecessor, onListening },
+        over,
+      );
       await head.start();
       afterStart();
       return head;

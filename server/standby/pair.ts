@@ -23,6 +23,7 @@ import { etcdVersion } from "./etcd-program.ts";
 import { createInvitations, vacancies } from "./invitation.ts";
 import { leadRefusalOf } from "./member.ts";
 import { type Membership, otherHead } from "./membership.ts";
+import { localExportsError } from "./problems.ts";
 import { Seats } from "./seats.ts";
 import { continueAlone, dissolve } from "./transitions.ts";
 import { reportOf } from "../state/problems/component-report.ts";
@@ -130,7 +131,9 @@ export class Pair {
   }
 
   /** Checks a handover, and returns the function that starts it. */
-  async planHandover(): Promise<Omit<HandoverResponse, "dryRun"> & { start: () => void }> {
+  async planHandover(
+    allowsLocalExports: boolean,
+  ): Promise<Omit<HandoverResponse, "dryRun"> & { start: () => void }> {
     const { member, pairChecks } = this.#deps;
     const doubts = member.role() === "active" ? await this.assessment.checkBothHeads(checkMs.handover) : [];
     const membership = this.membership();
@@ -149,6 +152,8 @@ export class Pair {
     if (own !== undefined) throw refusal(own);
     const other = doubts.find(({ blocks }) => blocks) ?? pairChecks.standbyRefusal();
     if (other !== undefined) throw refusal(other, `${to} is not ready: `);
+    const lost = pairChecks.lostExports();
+    if (lost.length > 0 && !allowsLocalExports) throw localExportsError(lost);
     return {
       from: membership.self.name,
       to,

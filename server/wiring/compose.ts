@@ -1,3 +1,4 @@
+import { ExportHolders } from "../netboot/nfs/export-holders.ts";
 import { join } from "node:path";
 import type { RunningHead, UseCaseDeps } from "../admin/use-cases/deps.ts";
 import { ReportWatch } from "../admin/use-cases/report-watch.ts";
@@ -255,6 +256,7 @@ export function compose(config: Config, database: Database, options: ComposeOpti
     switches,
     urls6: bootFiles.urls6,
     portableRoots: bootFiles.portableRoots,
+    exportHolders: new ExportHolders(database, log),
     rootArgument: bootFiles.rootArgument,
     accounts: bootFiles.accounts,
     nodeFiles: bootFiles.nodeFiles,

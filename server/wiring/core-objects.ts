@@ -1,6 +1,7 @@
 import type { RunningHead, UseCaseDeps } from "../admin/use-cases/deps.ts";
 import type { Log } from "../base/lib/log.ts";
 import type { WorkMonitor } from "../base/lib/work-monitor.ts";
+import type { ExportHolders } from "../netboot/nfs/export-holders.ts";
 import type { AcceptTls } from "../nodes/trust/head-tls.ts";
 import type { ActiveHead } from "../standby/member.ts";
 import type { Pair } from "../standby/pair.ts";
@@ -13,6 +14,7 @@ export type CoreObjects = UseCaseDeps &
   BootFiles & {
     directory: LiveDirectory;
     acceptTls: AcceptTls;
+    exportHolders: ExportHolders;
     /** Makes the state of the network servers available to the use cases. */
     setRunning: (running: RunningHead) => void;
   };

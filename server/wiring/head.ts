@@ -2,6 +2,7 @@ import process from "node:process";
 import { watchClock } from "../base/lib/clock.ts";
 import { messageOf, toErrorDetail } from "../base/lib/errors.ts";
 import type { Log } from "../base/lib/log.ts";
+import { otherHead } from "../standby/membership.ts";
 import type { Config } from "../state/config/config.ts";
 import { checkMachine } from "../state/config/machine.ts";
 import { Components, type Lifecycle } from "../state/host/components.ts";
@@ -38,6 +39,13 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
       active,
       pair,
     });
+    const membership = pair?.membership();
+    const other = membership && otherHead(membership);
+    await core.exportHolders.start(
+      config,
+      membership?.self.id,
+      other?.name === active?.predecessor ? other?.id : undefined,
+    );
     const servers = createServers(core, link, options);
     const components = new Components(startOrder(core, servers, link, options), log);
 

@@ -9,6 +9,8 @@ import type { Comparison } from "../standby/comparison.ts";
 import { Configurations, type ConfigurationsDeps } from "../standby/configurations.ts";
 import { Mirror, type MirrorDeps } from "../standby/mirror/mirror.ts";
 import type { Needs } from "../standby/mirror/report.ts";
+import { otherHead } from "../standby/membership.ts";
+import { surveyExports } from "../netboot/nfs/export-holders.ts";
 import { blockingProblem } from "../standby/problems.ts";
 import { labOfConfig } from "../state/config/test-head.ts";
 import { messageOf } from "../base/lib/errors.ts";
@@ -63,8 +65,16 @@ export function createMemberMirror(deps: MemberMirrorDeps): MemberMirror {
       ];
     },
   });
+  /** The other head starts with the edited file, unless that has an error. */
+  const nextConfig = (): Config => configurations.pending().config ?? configurations.current;
+  const otherId = (): string => otherHead(membership())?.id ?? "";
+  const learnExports = async (): Promise<void> =>
+    core?.exportHolders.learn(nextConfig(), otherId(), mirror.otherReport()?.exports);
+  const lostExports = (): string[] =>
+    core?.exportHolders.lostTo(nextConfig(), otherId(), mirror.otherReport()?.exports) ?? [];
   const inspect: MirrorDeps["inspect"] = async (side, needs, signal) => {
     if (side === "active") {
+      await learnExports();
       return { problems: await addressProblems(configurations.current), needs: ownNeeds?.() };
     }
     otherNeeds = needs ?? otherNeeds;
@@ -72,7 +82,7 @@ export function createMemberMirror(deps: MemberMirrorDeps): MemberMirror {
     const problems = await configurations.rehearse(isOtherActive, signal);
     if (comparison.difference !== undefined)
       problems.push({ message: comparison.difference, hint: differenceHint, blocks: true });
-    return { problems, failure: configurations.lastFailure() };
+    return { problems, exports: await surveyExports(nextConfig()), failure: configurations.lastFailure() };
   };
   /** Returns why the next head would not start with the active head's file. */
   const editProblem = (): PairProblem | undefined => {
@@ -81,7 +91,7 @@ export function createMemberMirror(deps: MemberMirrorDeps): MemberMirror {
     // The standby reports the file too if it has received it.
     return pending === undefined ? { ...problem, blocks: false } : changeProblem(core, pending);
   };
-  const mirror = new Mirror({
+  const mirror: Mirror = new Mirror({
     ...deps,
     services: () => core?.directory.services(),
     copiesImages: !isLab,
@@ -109,16 +119,17 @@ export function createMemberMirror(deps: MemberMirrorDeps): MemberMirror {
     beforeRelease: () => mirror.beforeRelease(),
     pairChecks: {
       refresh: () => mirror.refresh(),
-      reread: () => mirror.reread(),
+      reread: () => mirror.reread().then(learnExports),
       problems: () => [
         ...mirror.problems(),
         ...[editProblem() ?? []].flat(),
         ...nodesAtRisk(),
         ...(core === undefined ? [] : listenerProblems(core)),
-        ...(core === undefined || isLab ? [] : storageProblems(core)),
+        ...(core === undefined || isLab ? [] : storageProblems(core, lostExports())),
       ],
       missingSource: () => mirror.missingSource(),
       standbyRefusal: () => mirror.standbyRefusal(),
+      lostExports,
       ownRefusal: () => editProblem() ?? nodesAtRisk()[0],
     },
     follow: (serving) => {

@@ -61,7 +61,13 @@ export function nfsProblems(nfs: NfsServer): BootProblem[] {
 
 /** Returns the head's agent. `formerAgent` connects to the agent of a previous head, or stops it if the head has no agent. */
 export function agentComponents(
-  { config, registry, nodeFiles, frontend }: Pick<Core, "config" | "registry" | "nodeFiles" | "frontend">,
+  {
+    config,
+    registry,
+    nodeFiles,
+    frontend,
+    exportHolders,
+  }: Pick<Core, "config" | "exportHolders" | "registry" | "nodeFiles" | "frontend">,
   searchPath: string,
   log: Log,
 ): { formerAgent: Component; component?: Component; isOutdated: () => boolean } {
@@ -72,7 +78,7 @@ export function agentComponents(
   }
   const agent = new HeadAgent({
     config,
-    exports: exportedPaths(config),
+    exports: exportedPaths(config).filter((path) => !exportHolders.leftOut.has(path)),
     registry,
     programs: nodeFiles.programs,
     loadLink: frontend.loadLink,

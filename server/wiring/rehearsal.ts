@@ -5,7 +5,7 @@ import { stateArea } from "../state/store/head-areas.ts";
 import { foreignFilesIn, refuseForeignFiles } from "../base/os/ownership.ts";
 import type { Config } from "../state/config/config.ts";
 import { readMachineNetwork } from "../state/config/machine.ts";
-import { isOnSharedStorage } from "../standby/mirror/machine-checks.ts";
+import { isOnSharedStorage } from "../base/os/shared-storage.ts";
 import type { Needs } from "../standby/mirror/report.ts";
 import type { Membership } from "../standby/membership.ts";
 import { checkSpace } from "../standby/preflight.ts";

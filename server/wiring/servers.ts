@@ -19,12 +19,13 @@ export type Servers = ReturnType<typeof createServers>;
 
 /** Creates the APIs, and the servers whose state other code reads. `startOrder` creates the remaining components. */
 export function createServers(core: Core, link: InterfaceMonitor, options: HeadOptions) {
-  const { config, directory, addresses, tracker, accounts, registry, nodeFiles, frontend } = core;
+  const { config, directory, addresses, tracker, accounts } = core;
   const { log, searchPath, active } = options;
 
   const nfs = createNfsServer({
     config,
     nodes: nfsNodes({ directory, addresses, tracker }),
+    leftOut: core.exportHolders.leftOut,
     roots: { mounts: core.portableRoots, wanted: () => neededRootFiles(core) },
     accounts,
     log,
@@ -54,7 +55,7 @@ export function createServers(core: Core, link: InterfaceMonitor, options: HeadO
     dhcp6: dhcp6Component(core, () => link.network.macs[config.interface], log),
     proxyDhcp: proxyDhcpComponent(core, log),
     slurm: slurmComponent(core, searchPath, log),
-    agent: agentComponents({ config, registry, nodeFiles, frontend }, searchPath, log),
+    agent: agentComponents(core, searchPath, log),
     recovery: recoveryComponent(core, log),
   };
 }

@@ -3,7 +3,7 @@ import { existsSync, statSync } from "node:fs";
 import { join, relative } from "node:path";
 import { loaderDirectories } from "../netboot/boot/loader-directories.ts";
 import type { Config } from "../state/config/config.ts";
-import { isOnSharedStorage } from "../standby/mirror/machine-checks.ts";
+import { isOnSharedStorage } from "../base/os/shared-storage.ts";
 import type { Needs } from "../standby/mirror/report.ts";
 import { createImageCatalog } from "../nodes/image/versions.ts";
 import { orUndefined } from "../base/lib/errors.ts";

@@ -2,8 +2,8 @@
 import { foldNames } from "../../common/fold-names.ts";
 import { rootFormOf } from "../netboot/boot/root-arguments.ts";
 import type { Config } from "../state/config/config.ts";
-import { isOnSharedStorage } from "../standby/mirror/machine-checks.ts";
-import { blockingProblem } from "../standby/problems.ts";
+import { isOnSharedStorage } from "../base/os/shared-storage.ts";
+import { blockingProblem, sharingHint } from "../standby/problems.ts";
 import { parseListen } from "../state/model/http-service.ts";
 import { cachedFind } from "../state/model/image.ts";
 import type { ClusterNode } from "../state/model/node.ts";
@@ -91,17 +91,13 @@ export function changeProblem(
   };
 }
 
-/** Returns the written data that only one head has. */
-export function storageProblems({ config, slurm }: Core): PairProblem[] {
-  const { sharedDirectory, sharedSource, exports, nfs } = config;
-  const own = [{ path: sharedDirectory, source: sharedSource }, ...exports]
-    .filter(({ path, source }) => nfs.backend !== "none" && source === undefined && !isOnSharedStorage(path))
-    .map(({ path }) => path);
+/** Returns the written data that only one head has. A takeover would leave out the exports in `lost`. */
+export function storageProblems({ slurm }: Core, lost: readonly string[]): PairProblem[] {
   const problems: PairProblem[] = [];
-  if (own.length > 0) {
+  if (lost.length > 0) {
     problems.push({
-      message: `only this head has the files in ${own.join(", ")}; after a takeover, nodes get errors or the other head's directory`,
-      hint: "move them to a file server, and set sharedSource, or source under exports",
+      message: `only this head has the files in ${lost.join(", ")}, so the other head would not export them`,
+      hint: sharingHint,
       blocks: false,
     });
   }

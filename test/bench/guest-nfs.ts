@@ -27,7 +27,7 @@ export async function serveAndMount(head: Guest, nodes: readonly Guest[], place:
   await head.run(`mkdir /srv/images\n${kernelScript(kernel)}\n${await ganeshaScript(ganesha, place)}`);
   const mounts = [ganesha, kernel].map((exports) => {
     const { source, options } = sharedMount(exports);
-    return `mkdir ${exports.shared.path}; mount -t nfs4 -o ${options},hard ${source} ${exports.shared.path}`;
+    return `mkdir ${exports.shared}; mount -t nfs4 -o ${options},hard ${source} ${exports.shared}`;
   });
   await Promise.all(nodes.map((node) => node.run(`modprobe nfsv4\n${mounts.join("\n")}`)));
 }

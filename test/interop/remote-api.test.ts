@@ -4,13 +4,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { apiChecks } from "../../server/admin/doctor/api-checks.ts";
-import { orUndefined } from "../../server/base/lib/errors.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
 import { createRack } from "../support/network/netns.ts";
 import { temporaryDirectory } from "../support/general/temporary.ts";
 import { leaseByUdhcpc } from "../support/dhcp/udhcpc.ts";
+import { scaled } from "../support/general/time-limit.ts";
 import { until } from "../support/general/until.ts";
 
 async function createCertificate(
@@ -123,7 +123,12 @@ test("a reserved port admits the head and no user, also while the head is stoppe
   t.after(rack.dispose);
   const head = createHeadProcess(rack, temporaryDirectory(t), { nfsBackend: "none" });
   const reserve = async (): Promise<number> =>
-    Number(/^process (\d+) /.exec((await head.provision("serve", "--reserve-port")).stdout)?.[1]);
+    Number(
+      /^process (\d+) /.exec(
+        (await rack.exec(rack.head, [provisionCommand, "serve", "--reserve-port", "--config", head.config]))
+          .stdout,
+      )?.[1],
+    );
   const request = () =>
     rack.exec(rack.head, ["curl", "-s0", "http://127.0.0.1:8470/metrics"], { reject: false });
   const first = await reserve();
@@ -131,12 +136,14 @@ test("a reserved port admits the head and no user, also while the head is stoppe
   assert.match((await request()).stdout, /"unauthenticated"/);
   // The head restarts the unit of the reservation while it listens.
   process.kill(first);
-  const second = await reserve();
-  t.after(() => orUndefined(() => process.kill(second)));
+  await reserve();
   await head.stop();
   assert.equal((await request()).exitCode, 7);
   for (const address of ["127.0.0.1", "::1", "0.0.0.0", "::"]) {
-    const attempt = await rack.exec(rack.head, usersServer(address), { reject: false });
+    const attempt = await rack.exec(rack.head, usersServer(address), {
+      reject: false,
+      timeout: scaled(60_000),
+    });
     assert.match(attempt.stderr, /EADDRINUSE/, address);
   }
 });

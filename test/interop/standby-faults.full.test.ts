@@ -53,7 +53,7 @@ test(`whenever the status promises a failover, it works (seed ${testSeed})`, asy
   }
   writeImageVersions(head1.file("images"), [imageVersion]);
   await head1.run("add-service", "web", "--nodes", "n1", "--port", "3000", "--listen", ":80");
-  await formPair(machines, ["--takeover-seconds", takeoverSeconds]);
+  await formPair(machines, ["--takeover-seconds", takeoverSeconds, "--allow-local-exports"]);
   await until("a comparison of the databases", () => head2.log().includes("the database equals"));
 
   const order = standbyFaults

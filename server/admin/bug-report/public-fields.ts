@@ -25,7 +25,7 @@ const publicRecords = namesIn(`
   boots boot_events discovered incidents actions node_ports node_groups node_states node_hardware node_storage node_addresses
   node_exchanges node_recovery node_initrds node_nics expected_hardware job_rules wipe_orders kysely_migration kysely_migration_lock
   history.user history.command history.summary history.lines settings.problem settings.rollout settings.rotation settings.writes
-  settings.slurm-holds settings.removed-machine settings.removed-reports
+  settings.export-holders settings.slurm-holds settings.removed-machine settings.removed-reports
 `);
 
 /** Matches the keys whose values are secret whatever they look like. */

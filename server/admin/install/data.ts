@@ -176,7 +176,9 @@ function configuredPaths(
   const { value, errors } = parseConfigYaml(readConfigText(root.follow(configFile)), configFile);
   const settings = new Map<string, unknown>(Object.entries(value ?? {}));
   const pathOf = (key: keyof typeof defaults): string => {
-    const path = settings.get(key) ?? defaults[key];
+    // A head without a shared directory may still have files in the default one.
+    const given = settings.get(key);
+    const path = (key === "sharedDirectory" && given === "none" ? undefined : given) ?? defaults[key];
     if (errors.length === 0 && typeof path === "string" && /^\/[^\n]*$/.test(path))
       return normalize(`${path}/.`);
     throw new AppError("invalid", `cannot find the data: ${configFile} does not give a valid ${key}`, {

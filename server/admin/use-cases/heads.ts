@@ -1,7 +1,9 @@
 import { addAbortListener } from "node:events";
 import type { Site } from "../../standby/admission.ts";
-import { defaultTakeoverMs, ownEntry, readMembership } from "../../standby/membership.ts";
+import { defaultTakeoverMs, otherHead, ownEntry, readMembership } from "../../standby/membership.ts";
 import type { Pair } from "../../standby/pair.ts";
+import { localExportsError } from "../../standby/problems.ts";
+import { localExports } from "../../netboot/nfs/export-holders.ts";
 import { removedError } from "../../standby/witness.ts";
 import { addressesInSettings } from "../../state/inventory/free-addresses.ts";
 import { addressError } from "../../state/inventory/validate/change.ts";
@@ -29,6 +31,7 @@ export type InviteRequest = {
   name?: string;
   takeoverSeconds?: number;
   lifetimeSeconds?: number;
+  allowLocalExports?: boolean;
   dryRun?: boolean;
 };
 
@@ -72,6 +75,9 @@ export class HeadUseCases {
     const { address, name, takeoverSeconds, lifetimeSeconds = 3600, dryRun = false } = request;
     const expiresAtMs = Date.now() + lifetimeSeconds * 1000;
     const pair = this.#pair();
+    const invitesStandby = pair === undefined || otherHead(pair.membership()) === undefined;
+    const local = invitesStandby && request.allowLocalExports !== true ? localExports(this.#deps.config) : [];
+    if (local.length > 0) throw localExportsError(local);
     const { response, start } =
       pair === undefined
         ? await this.#planConversion(request, expiresAtMs)
@@ -83,8 +89,12 @@ export class HeadUseCases {
     return response;
   }
 
-  async handover(dryRun: boolean, author: Author, responded: AbortSignal): Promise<HandoverResponse> {
-    const { from, to, start } = await this.#requirePair().planHandover();
+  async handover(
+    { dryRun = false, allowLocalExports = false }: Pick<InviteRequest, "dryRun" | "allowLocalExports">,
+    author: Author,
+    responded: AbortSignal,
+  ): Promise<HandoverResponse> {
+    const { from, to, start } = await this.#requirePair().planHandover(allowLocalExports);
     if (!dryRun) {
       await this.#actions.record({ summary: `hand over from ${from} to ${to}` }, author);
       addAbortListener(responded, start);

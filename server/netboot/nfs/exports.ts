@@ -17,8 +17,8 @@ export type NfsExports = {
   directories: readonly ExportedDirectory[];
   /** The image store as a whole: a new image version needs no reload of the server. */
   images: ExportedDirectory;
-  /** It is not among `directories` if nodes mount /shared from a file server. */
-  shared: ExportedDirectory;
+  /** The path of the shared directory. It is not among `directories` if nodes mount /shared from a file server. */
+  shared: string | undefined;
   /** The grace period does not depend on the lease. */
   leaseSeconds: number;
 };
@@ -58,17 +58,15 @@ export function exportsOf(config: ExportConfig): NfsExports {
     throw new AppError("invalid", "the configured directories cannot be exported over NFS", { errors });
   }
   const images: ExportedDirectory = { path: withoutSlash(config.imageStore), access: "ro", trustRoot: true };
-  const shared: ExportedDirectory = {
-    path: withoutSlash(config.sharedDirectory),
-    access: "rw",
-    trustRoot: false,
-  };
+  const shared = config.sharedDirectory && withoutSlash(config.sharedDirectory);
   return {
     address: config.address,
     port: config.ports.nfs,
     directories: [
       images,
-      ...(config.sharedSource === undefined ? [shared] : []),
+      ...(shared === undefined || config.sharedSource !== undefined
+        ? []
+        : [{ path: shared, access: "rw", trustRoot: false } as const]),
       ...(config.exports ?? [])
         .filter(({ source }) => source === undefined)
         .map(({ path, access, rootSquash }) => ({ path, access, trustRoot: !rootSquash })),
@@ -95,22 +93,23 @@ export function exportErrors(
   config: Pick<ExportConfig, "imageStore" | "sharedDirectory" | "stateDirectory">,
 ): ValidationError[] {
   const errors: ValidationError[] = [];
-  for (const place of ["imageStore", "sharedDirectory"] as const) {
-    const message = pathError(config[place]);
+  const { imageStore, sharedDirectory, stateDirectory } = config;
+  const places = Object.entries({ imageStore, ...(sharedDirectory !== undefined && { sharedDirectory }) });
+  for (const [place, directory] of places) {
+    const message = pathError(directory);
     if (message !== undefined) errors.push({ path: [place], message });
   }
-  const { imageStore, sharedDirectory, stateDirectory } = config;
-  if (pathsOverlap(imageStore, sharedDirectory)) {
+  if (sharedDirectory !== undefined && pathsOverlap(imageStore, sharedDirectory)) {
     errors.push({
       path: ["sharedDirectory"],
       message: `${sharedDirectory} and the image store ${imageStore} overlap, so nodes could write to images`,
     });
   }
-  for (const place of ["imageStore", "sharedDirectory"] as const) {
-    if (isWithin(config[place], stateDirectory)) {
+  for (const [place, directory] of places) {
+    if (isWithin(directory, stateDirectory)) {
       errors.push({
         path: [place],
-        message: `${config[place]} contains the state directory ${stateDirectory}, so nodes could read the secrets in it`,
+        message: `${directory} contains the state directory ${stateDirectory}, so nodes could read the secrets in it`,
       });
     }
   }
@@ -136,9 +135,10 @@ export function rootFileMount(exports: NfsExports, file: string): Mount {
  */
 const directoryCache = "acdirmin=1,acdirmax=1";
 
-/** How a node mounts /shared. Files of other nodes are data: no set-user-id programs, no devices. */
-export function sharedMount(exports: NfsExports): Mount {
-  return mountOf(exports, exports.shared.path, `rw,nosuid,nodev,${directoryCache}`);
+/** How a node mounts /shared. Files of other nodes are data: no set-user-id programs, no devices. The options also apply to the other exports. */
+export function sharedMount(exports: NfsExports): { source: string | undefined; options: string } {
+  const { source, options } = mountOf(exports, exports.shared ?? "", `rw,nosuid,nodev,${directoryCache}`);
+  return { source: exports.shared && source, options };
 }
 
 /**

@@ -88,10 +88,11 @@ const maxExportId = 65_535;
  * Numbers the exports. File handles contain the number, so it depends on the path: adding or removing one export must
  * not invalidate the mounts of the others.
  */
-function exportIds({ directories, images, shared }: NfsExports): Map<number, ExportedDirectory> {
+function exportIds({ directories, images, shared: sharedPath }: NfsExports): Map<number, ExportedDirectory> {
+  const shared = directories.find(({ path }) => path === sharedPath);
   const ids = new Map([
     [imagesId, images],
-    [sharedId, shared],
+    [sharedId, shared ?? images],
   ]);
   const others = directories.filter((each) => each !== images && each !== shared);
   for (const directory of others.toSorted((left, right) => (left.path < right.path ? -1 : 1))) {
@@ -99,7 +100,7 @@ function exportIds({ directories, images, shared }: NfsExports): Map<number, Exp
     while (ids.has(id)) id = (id % maxExportId) + 1;
     ids.set(id, directory);
   }
-  if (!directories.includes(shared)) ids.delete(sharedId);
+  if (shared === undefined) ids.delete(sharedId);
   return ids;
 }
 

@@ -123,7 +123,7 @@ export function kernelBackend(options: {
     announceMountd(control);
     const current = clients();
     const entries = exportEntries(withRoots(exports, current.roots ?? []), current.subnets, isOwnFileSystem);
-    refusal = await publish(entries, listed, run, [exports.images.path, exports.shared.path]);
+    refusal = await publish(entries, listed, run, [exports.images.path, exports.shared ?? []].flat());
     await startThreads();
     await raiseLimits(current);
     applied = current;

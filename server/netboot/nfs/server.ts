@@ -16,6 +16,7 @@ import { type BackendName, type NfsBackend, type Run, runIn } from "./backend.ts
 import { chooseBackend } from "./choice.ts";
 import { clientsProblem, updateClients } from "./client-updates.ts";
 import { type ClientConfig, type NfsClients, type NfsNodes, trackClients } from "./clients.ts";
+import { acceptanceFile } from "./export-holders.ts";
 import { type ExportConfig, type NfsExports, exportsOf } from "./exports.ts";
 import { ganeshaBackend, ganeshaConfigFile, recoveryDirectory } from "./ganesha.ts";
 import { hasHandleKey, prepareHandleSigning, signsHandles } from "./handle-signing.ts";
@@ -59,6 +60,8 @@ type AccountChanges = { revision: () => number; errors: () => readonly string[] 
 export type NfsServerOptions = {
   config: ExportConfig & ClientConfig & Pick<Config, "nfs">;
   nodes: NfsNodes;
+  /** Describes the directories that are substitutes, by their paths. */
+  leftOut?: ReadonlyMap<string, string>;
   /** The root files to export in a way that another head can take over, and the object that mounts them. */
   roots?: { mounts: PortableRoots; wanted: PortableRootsDeps["wanted"] };
   /** Set if nodes get the head's accounts. The server then takes each user's groups from the head, not from the request. */
@@ -103,7 +106,7 @@ class Server {
 
   constructor(options: NfsServerOptions) {
     const { config, nodes, roots, accounts } = options;
-    const { exports, problem } = availableExports(config);
+    const { exports, problem } = availableExports(config, options.leftOut);
     this.exports = exports;
     this.#options = options;
     this.#omitted = problem;
@@ -183,6 +186,10 @@ class Server {
     const problems = Object.entries(others).flatMap(([subject, text]): HeadProblem[] =>
       text === undefined ? [] : [{ kind: "exports", subject, text }],
     );
+    const { config, leftOut = new Map<string, string>() } = this.#options;
+    const remedy = `mount it and restart the head, or hand over to the head that has the files; to export the present directory instead, run touch ${acceptanceFile(config)} before this head next starts to serve`;
+    for (const [subject, reason] of leftOut)
+      problems.push({ kind: "substitute", subject, text: `not exported: ${reason}`, remedy });
     const message = [own ?? [], problems.map(({ text }) => text)].flat().join("; ");
     return {
       ...status,
@@ -316,15 +323,21 @@ function recorderProblem(recorder: Supervisor | undefined): string | undefined {
 }
 
 /** Leaves out the configured directories that cannot be exported: either server would fail, and no node could boot. */
-export function availableExports(config: ExportConfig): { exports: NfsExports; problem: string | undefined } {
-  const checked = (config.exports ?? []).map((entry) => ({
-    entry,
-    problem: entry.source === undefined ? exportProblem(entry) : undefined,
-  }));
+export function availableExports(
+  config: ExportConfig,
+  leftOut: ReadonlyMap<string, string> = new Map(),
+): { exports: NfsExports; problem: string | undefined } {
+  const checked = (config.exports ?? [])
+    .filter(({ path: each }) => !leftOut.has(each))
+    .map((entry) => ({
+      entry,
+      problem: entry.source === undefined ? exportProblem(entry) : undefined,
+    }));
   const available = checked.flatMap(({ entry, problem }) => (problem === undefined ? [entry] : []));
+  const sharedDirectory = leftOut.has(config.sharedDirectory ?? "") ? undefined : config.sharedDirectory;
   const reasons = checked.flatMap(({ problem }) => problem?.message ?? []);
   return {
-    exports: exportsOf({ ...config, exports: available }),
+    exports: exportsOf({ ...config, exports: available, sharedDirectory }),
     problem: reasons.length === 0 ? undefined : `not exported: ${reasons.join("; ")}`,
   };
 }

@@ -2,30 +2,18 @@
 import { hash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { firstRegularId } from "../../../common/accounts.ts";
-import { isWithin } from "../../../common/paths.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { PairProblem } from "../../state/model/responses/heads.ts";
 import { readOrEmpty } from "../../base/os/files.ts";
-
-/** The types of file system that two machines can mount at once. */
-const sharedTypes =
-  /^(?:nfs4?|ceph|lustre|gpfs|beegfs|cifs|smb3|gfs2|ocfs2|virtiofs|wekafs|fuse\.(?:glusterfs|ceph-fuse))$/;
-
-/** Returns true if a directory is on a file server or a cluster file system. */
-export function isOnSharedStorage(
-  directory: string,
-  mountinfo = readOrEmpty("/proc/self/mountinfo"),
-): boolean {
-  // proc_pid_mountinfo(5): field 5 is the mount point, and the type follows the hyphen. A later mount hides an earlier one.
-  const mounts = mountinfo.split("\n").map((line) => line.split(" "));
-  const mount = mounts.findLast(([, , , , point]) => point !== undefined && isWithin(point, directory));
-  return sharedTypes.test(mount?.[mount.indexOf("-") + 1] ?? "");
-}
+import { isOnSharedStorage } from "../../base/os/shared-storage.ts";
 
 /** Returns the configured directories that this machine lacks, or has not mounted from their file server. */
 export function directoryProblems(config: Config, mountinfo?: string): PairProblem[] {
   const { loaderDirectory, raspberryPiDirectory, sharedDirectory, sharedSource, exports } = config;
-  const directories = [{ path: sharedDirectory, source: sharedSource }, ...exports];
+  const directories = [
+    ...(sharedDirectory === undefined ? [] : [{ path: sharedDirectory, source: sharedSource }]),
+    ...exports,
+  ];
   const unmounted = directories.filter(
     ({ path, source }) => source !== undefined && !isOnSharedStorage(path, mountinfo),
   );

@@ -23,7 +23,7 @@ import { Synchronizer } from "./synchronizer.ts";
 
 type Side = "active" | "standby";
 
-export type Inspection = Pick<MirrorReport, "problems" | "needs" | "failure">;
+export type Inspection = Pick<MirrorReport, "problems" | "needs" | "exports" | "failure">;
 
 export type MirrorDeps = EtcdAccess & {
   config: Config;
@@ -163,7 +163,7 @@ export class Mirror {
 
   /** Returns why the other head's takeover would be incomplete. */
   standbyRefusal(): PairProblem | undefined {
-    const report = this.#otherReport();
+    const report = this.otherReport();
     return report === undefined ? notCompared : report.problems.find(({ blocks }) => blocks);
   }
 
@@ -232,6 +232,7 @@ export class Mirror {
         ...(machine?.problems ?? (isCompared && side === "standby" ? [notRehearsed] : [])),
       ],
       needs: machine?.needs,
+      exports: machine?.exports,
       failure: machine?.failure,
     };
   }
@@ -245,7 +246,7 @@ export class Mirror {
     return source && `${source.name} ${source.reason}`;
   }
 
-  #otherReport(): MirrorReport | undefined {
+  otherReport(): MirrorReport | undefined {
     return this.#reports.get(otherHead(this.#deps.membership())?.id ?? "");
   }
 
@@ -291,7 +292,7 @@ export class Mirror {
     // The standby needs the active head's configuration first.
     if (side === undefined || (side === "standby" && this.#sets[0]?.differences === undefined)) return;
     const { config } = this.#files;
-    const needs = this.#otherReport()?.needs;
+    const needs = this.otherReport()?.needs;
     const inputs = JSON.stringify([side, config, needs]);
     const last = this.#machine;
     const pauseMs = machineCheckMs[last?.problems.length === 0 ? "healthy" : "withProblems"];

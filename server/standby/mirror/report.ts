@@ -1,3 +1,4 @@
+import type { Sights } from "../../netboot/nfs/export-holders.ts";
 import type { PairProblem } from "../../state/model/responses/heads.ts";
 import type { Difference } from "./synchronizer.ts";
 
@@ -24,6 +25,8 @@ export type MirrorReport = {
   problems: readonly PairProblem[];
   /** Only the active head reports this. */
   needs?: Needs | undefined;
+  /** What the standby finds at the paths of the exports. */
+  exports?: Sights | undefined;
   /** Why the head's last start has failed. It is not among the problems, because only a handover can show that it is fixed. */
   failure?: PairProblem | undefined;
 };

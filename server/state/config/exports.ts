@@ -48,7 +48,7 @@ type Directories = {
   exports?: readonly HeadExport[];
   imageStore?: string;
   stateDirectory?: string;
-  sharedDirectory?: string;
+  sharedDirectory?: string | undefined;
   templates?: string;
 };
 

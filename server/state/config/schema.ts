@@ -104,8 +104,11 @@ export const configSchema = z.strictObject({
   ),
   api: described(apiSchema, "The TCP listener for the REST API, the metrics and the dashboard."),
   sharedDirectory: described(
-    absolutePath.default("/srv/provision/shared"),
-    "The directory on the head that every node mounts read-write at /shared.",
+    z
+      .union([z.literal("none"), absolutePath], "expected an absolute path, or none")
+      .transform((path) => (path === "none" ? undefined : path))
+      .prefault("/srv/provision/shared"),
+    "The directory on the head that every node mounts read-write at /shared. With `none`, nodes have no /shared, unless `sharedSource` is set.",
   ),
   sharedSource: optional(
     nfsSourceSchema,

@@ -15,16 +15,24 @@ export type HeadExport = {
 
 /** The keys of the configuration that determine which directories the head exports besides the images. */
 export type ExportingConfig = {
-  sharedDirectory?: string;
+  sharedDirectory?: string | undefined;
   sharedSource?: string;
   exports?: readonly HeadExport[];
 };
 
-/** Returns the paths of the directories that the head exports itself, besides the images. */
-export function exportedPaths({ sharedDirectory, sharedSource, exports = [] }: ExportingConfig): string[] {
-  return [{ path: sharedDirectory, source: sharedSource }, ...exports].flatMap(({ path, source }) =>
-    path === undefined || source !== undefined ? [] : [path],
+/** Returns the directories that the head exports itself, besides the images. */
+export function ownExports({
+  sharedDirectory,
+  sharedSource,
+  exports = [],
+}: ExportingConfig): Pick<HeadExport, "path" | "access">[] {
+  return [{ path: sharedDirectory, source: sharedSource, access: "rw" as const }, ...exports].flatMap(
+    ({ path, source, access }) => (path === undefined || source !== undefined ? [] : { path, access }),
   );
+}
+
+export function exportedPaths(config: ExportingConfig): string[] {
+  return ownExports(config).map(({ path }) => path);
 }
 
 /** The host name that stands for the head in the source of a mount. */

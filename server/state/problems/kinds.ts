@@ -243,6 +243,13 @@ export const headKinds = {
     remedy: "provision doctor",
     level: "notice",
   },
+  substitute: {
+    meaning:
+      "The head leaves out an export, because its file system is not mounted or another head has its files",
+    remedy: "mount it and restart the head, or hand over to the head that has the files",
+    level: "notice",
+    check: "exports",
+  },
   "dns-forwarders": {
     meaning: "No DNS forwarder resolves names for the head",
     remedy: "allow the head to query these servers, or change networkServices.dnsForwarders",

@@ -74,6 +74,7 @@ export const stateFiles: readonly StateFile[] = [
   { directory: "", name: /^accounts\.json$/, ...accountsCache, role: "needed", isCommonName: true },
   { directory: "", name: /^token-[0-9a-f]{64}\.(?:removed|expired)$/, role: "needed" },
   { directory: "", name: /^(?:leases\.log|accounts\.json)\.new$/, role: "local" },
+  { directory: "", name: /^accept-missing-exports$/, role: "local" },
   { directory: "", name: /^rack-check\.json(?:\.new)?$/, role: "local" },
   { directory: "", name: /^snapshot-[0-9a-f]{16}\.db(?:-wal|-shm|-journal)?$/, role: "local" },
   {
@@ -287,7 +288,7 @@ export type HeadPaths = {
   stateDirectory: string;
   socket: string;
   imageStore: string;
-  sharedDirectory: string;
+  sharedDirectory: string | undefined;
   loaderDirectory: string;
   raspberryPiDirectory?: string;
   templates?: string;
@@ -323,7 +324,7 @@ export function bulkDirectories(paths: HeadPaths): Omission[] {
   const { imageStore, sharedDirectory, exports, loaderDirectory, raspberryPiDirectory } = paths;
   return [
     { path: imageStore, reason: "the images" },
-    { path: sharedDirectory, reason: "the shared directory" },
+    ...(sharedDirectory === undefined ? [] : [{ path: sharedDirectory, reason: "the shared directory" }]),
     ...exports.map(({ path }) => ({ path, reason: "an exported directory" })),
     // The package ipxe installs the default directory.
     ...(loaderDirectory === "/usr/lib/ipxe" ? [] : [{ path: loaderDirectory, reason: "the loaders" }]),

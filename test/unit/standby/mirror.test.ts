@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfig } from "../../../server/state/config/load.ts";
 import { type Decision, decide, type Digests, unapplied } from "../../../server/standby/mirror/decide.ts";
-import { directoryProblems, isOnSharedStorage } from "../../../server/standby/mirror/machine-checks.ts";
+import { isOnSharedStorage } from "../../../server/base/os/shared-storage.ts";
+import { directoryProblems } from "../../../server/standby/mirror/machine-checks.ts";
 import { reportProblems } from "../../../server/standby/mirror/report.ts";
 
 const agreed = { local: "a", shared: "a" };

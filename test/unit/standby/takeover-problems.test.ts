@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { listenerProblems, rootProblems, storageProblems } from "../../../server/wiring/takeover-problems.ts";
+import { listenerProblems, rootProblems } from "../../../server/wiring/takeover-problems.ts";
 import { portableMarker } from "../../../server/netboot/nfs/portable-roots.ts";
 import { writeImageVersions } from "../../support/images/image-versions.ts";
 import { serveHead } from "../../support/head/served-head.ts";
@@ -51,16 +51,6 @@ test("running nodes are named if their NFS root would not survive a takeover", a
       "tree: the setting root is nfs-directory",
     ],
   );
-});
-
-test("the shared directory is reported unless it is on a file server", async (t) => {
-  const { core } = await serveHead(t);
-  const config = { ...core.config, nfs: { ...core.config.nfs, backend: "auto" as const } };
-  assert.match(
-    storageProblems({ ...core, config })[0]?.message ?? "",
-    /only this head has the files in .*shared/,
-  );
-  assert.deepEqual(storageProblems({ ...core, config: { ...config, sharedSource: "files:/shared" } }), []);
 });
 
 test("listeners are reported if their address belongs to one head", async (t) => {

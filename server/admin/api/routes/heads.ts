@@ -12,6 +12,11 @@ import { jsonRoute, type RouteTable } from "../route.ts";
 
 const forFirst = "Only for the first invitation, which converts a single head.";
 
+const allowLocalExports = z
+  .boolean()
+  .exactOptional()
+  .describe("Accept that the other head leaves out the writable exports whose files only this head has.");
+
 export const pairRoutes = {
   "GET /api/v1/heads": jsonRoute({
     summary: "Get the heads, the witness and whether a failover would work",
@@ -27,6 +32,7 @@ export const pairRoutes = {
       name: z.string().max(63).exactOptional().describe(`This machine's name. ${forFirst}`),
       takeoverSeconds: z.int().min(3).max(60).exactOptional().describe(`Default: 3. ${forFirst}`),
       lifetimeSeconds: z.int().min(1).max(604_800).exactOptional().describe("Default: one hour."),
+      allowLocalExports,
       dryRun,
     }),
     response: invitationsSchema,
@@ -35,9 +41,9 @@ export const pairRoutes = {
   "POST /api/v1/heads/handover": jsonRoute({
     summary: "Start a handover to the standby",
     role: "admin",
-    request: z.strictObject({ dryRun }),
+    request: z.strictObject({ allowLocalExports, dryRun }),
     response: handoverSchema,
-    handler: (request, { heads, author, signal }) => heads.handover(request.dryRun === true, author, signal),
+    handler: (request, { heads, author, signal }) => heads.handover(request, author, signal),
   }),
   "POST /api/v1/heads/force": jsonRoute({
     summary: "Make a head without a majority continue alone",

@@ -1,8 +1,9 @@
-import { chmodSync, existsSync, mkdirSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import type { Config } from "../../../state/config/config.ts";
 import { decodeConfig, markInitialized, parseConfig } from "../../../state/config/load.ts";
+import { acceptanceFile } from "../../../netboot/nfs/export-holders.ts";
 import { openCore } from "../../../wiring/core.ts";
 import { hasVote, otherHead, ownEntry, readMembership } from "../../../standby/membership.ts";
 import { PeerHead } from "../../../standby/peer-backup.ts";
@@ -124,6 +125,8 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
   const { copies, dump } = dryRun
     ? { copies: undefined, dump: restoreDump(file, config.stateDirectory, true) }
     : writeFiles(config, file, plan, absent);
+  // A new head need not have the mounts of the head that made the backup.
+  if (existing === undefined && !dryRun) writeFileSync(acceptanceFile(config), "");
   return {
     dryRun,
     ...restored,
@@ -216,7 +219,10 @@ function writeFiles(
     createMissing({ ...plan, missing: plan.missing.map(unmarked) }, () => {
       markInitialized(config.file);
       mkdirSync(config.imageStore, { recursive: true });
-      if (mkdirSync(config.sharedDirectory, { recursive: true }) !== undefined)
+      if (
+        config.sharedDirectory !== undefined &&
+        mkdirSync(config.sharedDirectory, { recursive: true }) !== undefined
+      )
         chmodSync(config.sharedDirectory, 0o1777);
     });
     return { copies: setAside(plan, config.stateDirectory, Date.now()), dump };

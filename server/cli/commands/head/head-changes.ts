@@ -6,18 +6,21 @@ import { localCommandError } from "../../head-choice.ts";
 import { usageError } from "../../output/errors.ts";
 import { ask } from "../../prompt.ts";
 import type { CliContext, Run } from "../../run.ts";
-import { waitForMembers } from "./members.ts";
+import { localExportsOption, waitForMembers } from "./members.ts";
 
 const handoverText: CommandText = {
   summary: "make the standby the active head",
-  description: `Stops the active head's services and starts them on the standby, then waits until it serves. Running nodes notice a short pause. The command works on either head, and is refused unless the standby is ready and has rehearsed its start with the present configuration file.`,
+  description: `Stops the active head's services and starts them on the standby, then waits until it serves. Running nodes notice a short pause. The command works on either head, and is refused unless the standby is ready and has rehearsed its start with the present configuration file. It is also refused if the standby lacks the files of a writable export.`,
   examples: [["provision head handover", "swap the two heads, for example before maintenance"]],
 };
 
 export function addHeadHandover(head: Command, context: CliContext): void {
-  act(define(head, "handover", handoverText), handoverText, "changes", context, async (run) => {
-    const { dryRun = false } = run.options;
-    const response = await run.head((client) => client.call("POST /api/v1/heads/handover", { dryRun }));
+  const command = define(head, "handover", handoverText).option(...localExportsOption);
+  act<{ allowLocalExports?: boolean }>(command, handoverText, "changes", context, async (run) => {
+    const { dryRun = false, allowLocalExports } = run.options;
+    const response = await run.head((client) =>
+      client.call("POST /api/v1/heads/handover", { dryRun, allowLocalExports }),
+    );
     const { from, to } = response;
     if (!dryRun) await waitForHandover(run, response);
     if (run.options.json === true) run.json(response);

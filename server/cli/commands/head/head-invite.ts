@@ -5,20 +5,28 @@ import { renameFields } from "../../../base/lib/rename-fields.ts";
 import type { HeadsResponse, InvitationsResponse } from "../../../state/model/responses/heads.ts";
 import { act, type CommandText, define, seconds, wholeNumber } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
-import { addressFlag, installEtcd, waitForMembers } from "./members.ts";
+import { addressFlag, installEtcd, localExportsOption, waitForMembers } from "./members.ts";
 
 const text: CommandText = {
   summary: "print the commands that add a standby and a witness",
   description: `Prints one command for each missing member. Each command works once, and replaces the unused ones from before. Keep it secret: it gives a standby all of the cluster's keys.
 
-The first invitation converts a single head. It installs etcd and restarts the head's services; running nodes pause for a few seconds. The head's address then belongs to whichever head is active, so this machine needs another address in the same subnet.`,
+The first invitation converts a single head. It installs etcd and restarts the head's services; running nodes pause for a few seconds. The head's address then belongs to whichever head is active, so this machine needs another address in the same subnet.
+
+The command refuses to invite a standby while /shared or another writable export is on this head's own disks, because Provision does not copy their files.`,
   examples: [
     ["sudo provision head invite --address 10.0.0.2", "convert a single head, and invite both other members"],
     ["sudo provision head invite", "invite a replacement for a member that was removed"],
   ],
 };
 
-type Options = { address?: Ipv4; name?: string; takeoverSeconds?: number; expires?: number };
+type Options = {
+  address?: Ipv4;
+  name?: string;
+  takeoverSeconds?: number;
+  expires?: number;
+  allowLocalExports?: boolean;
+};
 
 const flags = {
   address: "--address",
@@ -40,10 +48,11 @@ export function addHeadInvite(head: Command, context: CliContext): void {
       "how long the standby waits for a silent head; raise it for slow disks or virtual machines (default: 3)",
       wholeNumber(3, 60),
     )
-    .option("--expires <duration>", "lifetime of the invitations, such as 30m or 2d (default: 1h)", seconds);
+    .option("--expires <duration>", "lifetime of the invitations, such as 30m or 2d (default: 1h)", seconds)
+    .option(...localExportsOption);
   act<Options>(command, text, "changes", context, async (run) => {
-    const { address, name, takeoverSeconds, expires: lifetimeSeconds, json } = run.options;
-    const request = { address, name, takeoverSeconds, lifetimeSeconds };
+    const { address, name, takeoverSeconds, expires: lifetimeSeconds, allowLocalExports, json } = run.options;
+    const request = { address, name, takeoverSeconds, lifetimeSeconds, allowLocalExports };
     const invite = (dryRun: boolean): Promise<InvitationsResponse> =>
       renameFields(flags, () =>
         run.head((client) => client.call("POST /api/v1/heads/invitations", { ...request, dryRun })),

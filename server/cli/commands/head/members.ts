@@ -61,3 +61,8 @@ export async function installEtcd(run: Run): Promise<void> {
   const name = installableName("etcd-server", readDistribution());
   if (isMissing && name !== undefined) await installPackages([name]);
 }
+
+export const localExportsOption = [
+  "--allow-local-exports",
+  "accept that the other head leaves out the writable exports whose files only this head has",
+] as const;

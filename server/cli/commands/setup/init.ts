@@ -138,7 +138,7 @@ function addFlags(command: Command): void {
     )
     .option(
       "--shared-directory <directory>",
-      "directory that nodes mount as /shared (default: /srv/provision/shared)",
+      "directory that nodes mount as /shared, or none (default: /srv/provision/shared)",
     )
     .option(
       "--export <directory[:ro]>",
@@ -295,7 +295,10 @@ async function write(
     mkdirSync(directory, { recursive: true });
   }
   // Every user may write to a new shared directory, as to /tmp. An existing one keeps its mode.
-  if (mkdirSync(config.sharedDirectory, { recursive: true }) !== undefined)
+  if (
+    config.sharedDirectory !== undefined &&
+    mkdirSync(config.sharedDirectory, { recursive: true }) !== undefined
+  )
     chmodSync(config.sharedDirectory, 0o1777);
   mkdirSync(config.stateDirectory, { recursive: true, mode: 0o755 });
   // If a head is running or the database is lost, the previous configuration stays.

@@ -30,7 +30,8 @@ export function libraryCacheFiles(
   const directories = lists.flatMap(
     ({ content }) => new TextDecoder().decode(content).match(/(?<=^\s*)\/[^\s#]*/gm) ?? [],
   );
-  const mountNames = [shared, ...mounts]
+  const mountNames = [shared ?? [], mounts]
+    .flat()
     .filter(({ target }) => directories.some((directory) => isWithin(target, directory)))
     .map(({ target }) => unitNameOf(target));
   const early = "provision-ldconfig.service";

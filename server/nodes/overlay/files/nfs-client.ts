@@ -7,7 +7,7 @@ const notifyScript = "/usr/lib/provision/notify-nfs-servers";
 
 /** Returns the files that a node needs for NFSv3 and Kerberos, which only other servers than the head can offer. */
 export function nfsClientFiles(templates: Templates, { shared, mounts, head }: NodeView): OverlayFile[] {
-  const foreign = [shared, ...mounts].flatMap(({ type, source, options }) => {
+  const foreign = [shared ?? [], mounts].flat().flatMap(({ type, source, options }) => {
     const host = isNfsType(type) ? parseNfsSource(source)?.host : undefined;
     return host === undefined || host === head.address ? [] : [{ host, type, options: options.split(",") }];
   });

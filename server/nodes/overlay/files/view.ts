@@ -52,8 +52,8 @@ export type OverlayInput = {
   programs: NodePrograms;
   /** Absent: the node has no disks that we mind. */
   storage?: StorageConfig | undefined;
-  /** What /shared is mounted from (`10.0.1.1:/shared`), and the options that the NFS server needs (`vers=4.1`). */
-  sharedMount: { source: string; options: string };
+  /** What /shared is mounted from (`10.0.1.1:/shared`), if the head has it, and the options that the NFS server needs (`vers=4.1`). */
+  sharedMount: { source: string | undefined; options: string };
   /** The file server's export that nodes mount as /shared instead. */
   sharedSource?: string | undefined;
   /** The other directories that the head exports. */
@@ -90,7 +90,7 @@ export type NodeView = {
   dns: readonly string[];
   search: readonly string[];
   authorizedKeys: readonly string[];
-  shared: FstabEntry;
+  shared: FstabEntry | null;
   mounts: readonly FstabEntry[];
   nodes: readonly ListedNode[];
   /** The node's groups, including the inherited ones. */
@@ -111,10 +111,11 @@ export function nodeView(input: OverlayInput, clusterErrors: readonly Validation
   }
   const { node, head, token, dns, search, authorizedKeys, sharedMount, sharedSource } = input;
   // With the type nfs, mount.nfs falls back to version 3 if the file server has nothing newer.
+  const source = sharedSource ?? sharedMount.source;
   const shared =
     sharedSource === undefined
-      ? { ...sharedMount, type: "nfs4" }
-      : { source: sharedSource, options: nfsDefaults.join(), type: "nfs" };
+      ? { options: sharedMount.options, type: "nfs4" }
+      : { options: nfsDefaults.join(), type: "nfs" };
   return {
     node: { name: node.name, ip: node.ip, macs: node.macs, machineId: node.machineId, groups: node.groups },
     url: `${head.url}/node/${node.id}`,
@@ -126,7 +127,7 @@ export function nodeView(input: OverlayInput, clusterErrors: readonly Validation
     // A DHCP option can hold any bytes, and resolv.conf has no quoting.
     search: search.filter((name) => /^[\w.-]+$/.test(name)),
     authorizedKeys,
-    shared: { ...shared, target: sharedTarget },
+    shared: source === undefined ? null : { ...shared, source, target: sharedTarget },
     mounts: fstabEntries(input.settings, {
       address: head.address,
       exports: input.exports ?? [],
@@ -183,7 +184,7 @@ function inputErrors(input: OverlayInput): readonly ValidationError[] {
   want(isNodeName(head.name), "head.name", `invalid host name: ${head.name}`);
   want(head.domain === "" || isDomain(head.domain), "head.domain", `invalid domain name: ${head.domain}`);
   want(
-    /^\S+:\/\S*$/.test(sharedMount.source),
+    sharedMount.source === undefined || /^\S+:\/\S*$/.test(sharedMount.source),
     "sharedMount.source",
     `expected HOST:/PATH, got ${sharedMount.source}`,
   );
