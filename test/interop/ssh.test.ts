@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { execa } from "execa";
 import { parse } from "yaml";
 import type { SshHostKey } from "../../server/state/model/node.ts";
 import { generateSshHostKey } from "../../server/nodes/overlay/files/ssh-host-key.ts";
@@ -144,10 +145,56 @@ test("exec leaves a loop its lines, from a file or with --no-stdin", async () =>
 
 test("exec does not wait for an endless pipe, and fails if a command reads beyond the limit", async () => {
   const { stdout, stderr, exitCode } = await shell(
-    `yes | "$@" n1 head -n 1 && yes | "$@" n1 'cat >/dev/null'`,
+    `yes | "$@" n1 head -n 1 && yes | "$@" n1 'cat >/dev/null && touch endless'`,
   );
   assert.deepEqual([stdout, exitCode], [`${bar}\nn1\n${bar}\ny`, 1]);
   assert.match(stderr, /provision: n1: the input is incomplete: it exceeds the limit of 256 MiB for a pipe/);
+  await noProcess("touch endless");
+  assert.equal(existsSync(join(directory, "n1/endless")), false);
+});
+
+/** Waits until no process has a text in its command line. */
+const noProcess = (text: string) =>
+  until(
+    `no process runs ${text}`,
+    async () => (await execa("pgrep", ["-f", text], { reject: false })).failed,
+  );
+
+for (const [cause, cut] of [
+  ["Ctrl-C", (pid: number) => process.kill(pid, "SIGINT")],
+  [
+    "a killed ssh",
+    (pid: number) =>
+      process.kill(Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8")), "SIGKILL"),
+  ],
+] as const) {
+  test(`a command does not see the end of an input that ${cause} has cut short`, async () => {
+    const [part, whole] = ["part", "whole"].map((name) => join(directory, "n1", name));
+    rmSync(part, { force: true });
+    // timeout moves its command to another process group.
+    const script = `timeout 600 sh -c 'cat >${part} && mv ${part} ${whole}'; touch ${whole}`;
+    const running = rack.spawn(rack.head, execLine("-i", key, "n1", script), { stdin: "pipe" });
+    running.stdin.write("first half");
+    await until("the node has a part", () => existsSync(part) && readFileSync(part, "utf8") !== "");
+    cut(running.pid);
+    assert.notEqual((await running).exitCode, 0);
+    await noProcess(whole);
+    assert.equal(existsSync(whole), false);
+  });
+}
+
+test("an idle pipe neither delays a command, nor ends what it leaves running, nor a command that is interrupted", async () => {
+  const withIdlePipe = (script: string) =>
+    rack.spawn(rack.head, execLine("-i", key, "n1", script), { stdin: "pipe" });
+  const later = (name: string): string => `until [ -e go ]; do sleep 0.1; done; touch ${name}`;
+  const has = (name: string): boolean => existsSync(join(directory, "n1", name));
+  assert.equal((await withIdlePipe(`{ ${later("daemon")}; } >/dev/null 2>&1 &`)).exitCode, 0);
+  const running = withIdlePipe(`touch began; ${later("upgraded")}`);
+  await until("the command runs", () => has("began"));
+  running.kill("SIGINT");
+  await running;
+  await exec("n1", "touch go");
+  await until("both have finished", () => has("daemon") && has("upgraded"));
 });
 
 test("exec fails if it cannot read its input", async () => {

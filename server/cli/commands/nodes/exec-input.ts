@@ -1,5 +1,6 @@
-import { fstatSync, read, readFileSync } from "node:fs";
+import { fstatSync, read, readFileSync, statSync } from "node:fs";
 import type { Readable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { AppError } from "../../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../../base/lib/limits.ts";
@@ -12,12 +13,19 @@ export type ExecInput = {
   close: () => number;
 };
 
-/** Returns this process's standard input, or undefined if it is a terminal. */
+/** A node starts one process for each piece. */
+const pieceBytes = 2 ** 20;
+
+/** Ctrl-C also ends the program that writes the pipe. The signal must be handled before that looks like the end of the input. */
+const interruptMs = 200;
+
+/** Returns this process's standard input, or undefined if it is a terminal or /dev/null. */
 export function standardInput(): ExecInput | undefined {
   const stats = fstatSync(0);
   // Node's process.stdin is silently empty for a disk or a directory.
   if (stats.isFile() || stats.isBlockDevice() || stats.isDirectory()) return fileInput();
-  return process.stdin.isTTY ? undefined : pipeInput(process.stdin);
+  const isNull = stats.isCharacterDevice() && stats.rdev === statSync("/dev/null").rdev;
+  return isNull || process.stdin.isTTY ? undefined : pipeInput(process.stdin);
 }
 
 /** Reads without moving the file's offset, so that a shell loop around the command still gets its remaining lines. */
@@ -26,7 +34,13 @@ function fileInput(): ExecInput {
   return {
     async *read() {
       for (let position = start; ;) {
-        const { buffer, bytesRead } = await promisify(read)(0, Buffer.alloc(65_536), 0, 65_536, position);
+        const { buffer, bytesRead } = await promisify(read)(
+          0,
+          Buffer.alloc(pieceBytes),
+          0,
+          pieceBytes,
+          position,
+        );
         if (bytesRead === 0) return;
         position += bytesRead;
         yield buffer.subarray(0, bytesRead);
@@ -45,8 +59,12 @@ function pipeInput(pipe: Readable): ExecInput {
   const chunks: Promise<Buffer | undefined>[] = [];
   let bytes = 0;
   const next = async (): Promise<Buffer | undefined> => {
-    const { value } = await source.next();
-    bytes += value?.length ?? 0;
+    const { value: first } = await source.next();
+    if (first === undefined) return await sleep(interruptMs, undefined);
+    // The request for a whole piece also makes the stream read that far ahead.
+    const rest = (pipe.read(pieceBytes) ?? pipe.read(pipe.readableLength)) as Buffer | null;
+    const value = rest === null ? first : Buffer.concat([first, rest]);
+    bytes += value.length;
     if (bytes > limits.execInputBytes)
       throw new AppError(
         "invalid",

@@ -7,6 +7,7 @@ import { limits } from "../../../base/lib/limits.ts";
 import type { NodeResponse } from "../../../state/model/responses/nodes.ts";
 import { hostKeyOption } from "../../../state/model/ssh-options.ts";
 import { signalGroup } from "../../../base/os/processes.ts";
+import { frameOf, guarded } from "./exec-guard.ts";
 import type { ExecInput } from "./exec-input.ts";
 
 export type ExecResult = {
@@ -53,7 +54,7 @@ export class SshCommand {
   constructor(ssh: readonly string[], command: string, input: ExecInput | undefined) {
     this.#input = input;
     this.#ssh = ssh;
-    this.#command = command;
+    this.#command = input === undefined ? command : guarded(command);
   }
 
   /** Kills ssh when `signal` aborts, and returns the output so far. The reason of the signal becomes the error. */
@@ -98,10 +99,10 @@ export class SshCommand {
   async #send(pipe: Writable): Promise<void> {
     pipe.on("error", () => undefined);
     for await (const chunk of this.#input?.read() ?? []) {
-      const failure = await new Promise((resolve) => void pipe.write(chunk, resolve));
+      const failure = await new Promise((resolve) => void pipe.write(frameOf(chunk), resolve));
       if (failure instanceof Error) return;
     }
-    pipe.end();
+    pipe.end(this.#input && frameOf(Buffer.alloc(0)));
   }
 
   /** Reads beyond the limit too, so that the command can finish. */

@@ -30,7 +30,7 @@ Options must come before the range. Everything after the range is joined with sp
 
 It runs ssh on this machine with your own keys, one of which must be in authorizedKeys of the head's configuration. Host keys are checked against the inventory. It needs no agent, and ignores drains and Slurm.
 
-Ctrl-C and --timeout close the connections and print the output so far. A command that has started may keep running on its node.`,
+Ctrl-C and --timeout close the connections and print the output so far. A command that has started may keep running on its node. It never sees the end of an input that was cut short: it is killed if it has got a part of the input, and otherwise waits for it.`,
   examples: [
     ["provision exec all 'uname -r'", "show which nodes run which kernel"],
     ["provision exec --timeout 10 @compute 'df /scratch | tail -1'", "give up on a node after 10 seconds"],
