@@ -1,10 +1,11 @@
 import pLimit from "p-limit";
 import type { Config } from "../../state/config/config.ts";
+import { heldVersions, idRemedy, promotion } from "../../nodes/image/held-versions.ts";
 import { findAll, manifestOf } from "../../nodes/image/versions.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../state/model/image-architecture.ts";
-import type { ImageCatalog } from "../../state/model/image.ts";
+import { type ImageCatalog, referenceOf } from "../../state/model/image.ts";
 import { execa } from "../../base/os/execa.ts";
 import { pause } from "../../base/os/timers.ts";
 import { provisionCommand } from "../../paths.ts";
@@ -36,9 +37,9 @@ const defaultTimeoutMinutes = { native: 240, emulated: 1440 };
 const cleanUpMs = 30_000;
 
 export type ImageSchedulesDeps = {
-  config: Pick<Config, "images">;
+  config: Pick<Config, "images" | "imageStore">;
   actions: Pick<ActionUseCases, "run">;
-  catalog: Pick<ImageCatalog, "find">;
+  catalog: Pick<ImageCatalog, "find" | "list">;
   build: BuildImage;
   store: Pick<FailedBuildStore, "all" | "save">;
   log: Log;
@@ -75,6 +76,7 @@ export function createImageSchedules(deps: ImageSchedulesDeps): Component {
     architecture: ImageArchitecture,
   ): Promise<void> => {
     if (end.signal.aborted) return;
+    const startMs = systemClock.nowMs();
     try {
       log.info({ image, tag, architecture }, "starting a scheduled image build");
       const minutes =
@@ -95,7 +97,11 @@ export function createImageSchedules(deps: ImageSchedulesDeps): Component {
       record(image, architecture);
     } catch (error) {
       if (end.signal.aborted) return;
-      record(image, architecture, messageOf(error));
+      // A version that is held back is a problem of its own, which ends with its promotion.
+      const isHeld = heldVersions(config.imageStore, catalog).some(
+        ({ image: held }) => held.name === image && held.builtAtMs >= startMs,
+      );
+      record(image, architecture, isHeld ? undefined : messageOf(error));
       log.error(
         { image, architecture, error: messageOf(error) },
         "the scheduled image build failed; nodes continue to boot the previous version",
@@ -110,10 +116,10 @@ export function createImageSchedules(deps: ImageSchedulesDeps): Component {
   return {
     name: "image-builds",
     status: () =>
-      reportOf(
-        builds.join(", ") || "none scheduled",
-        failed.flatMap((each) => problemOf(each, config, catalog)),
-      ),
+      reportOf(builds.join(", ") || "none scheduled", [
+        ...failed.flatMap((each) => problemOf(each, config, catalog)),
+        ...idProblems(deps),
+      ]),
     start: async () => {
       failed = await store.all();
       tasks = Object.entries(config.images).map(([image, settings]) =>
@@ -167,6 +173,15 @@ function problemOf(
       remedy: `fix the cause, then run: provision ${buildWords(image, tag, architecture, update).join(" ")}`,
     },
   ];
+}
+
+function idProblems({ config, catalog }: ImageSchedulesDeps): HeadProblem[] {
+  return heldVersions(config.imageStore, catalog).map(({ image, text }) => ({
+    kind: "image-ids",
+    subject: `${image.name} ${image.architecture}`,
+    text: `${text}; it has got no tag`,
+    remedy: `${idRemedy}; to accept the new IDs: ${promotion(image)}; to discard it: provision remove-image ${referenceOf(image)}`,
+  }));
 }
 
 function buildWords(name: string, tag: string, architecture: ImageArchitecture, update = false): string[] {

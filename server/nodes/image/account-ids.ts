@@ -88,25 +88,14 @@ export function keepIds(tree: Tree, image: Parameters<typeof versionsOf>[0], isC
       moves.has(id) ? `${name} (${kind} ${moves.get(id)} instead of ${id})` : [],
     );
     const reserved = [...known].filter(([name]) => !present.has(name));
-    const heirs = [...present].flatMap(([name, id]) => {
-      const former =
-        moves.has(id) || known.get(name) === id ? undefined : reserved.find((each) => each[1] === id);
-      return former === undefined ? [] : `${name} (${kind} ${id} of ${former[0]})`;
-    });
-    return { moves, texts, heirs, reserved: Object.fromEntries(reserved) };
+    return { moves, texts, reserved: Object.fromEntries(reserved) };
   };
   const [users, groups] = [planFor("UID"), planFor("GID")];
   const texts = [...users.texts, ...groups.texts];
   if (texts.length > 0) renumber(tree, users.moves, groups.moves);
   return {
     reservedIds: { UID: users.reserved, GID: groups.reserved },
-    notes: [
-      ...noteFor("renumbered, to keep the IDs of earlier versions", texts),
-      ...noteFor("these accounts have the IDs of removed accounts, and so own their data", [
-        ...users.heirs,
-        ...groups.heirs,
-      ]),
-    ],
+    notes: noteFor("renumbered, to keep the IDs of earlier versions", texts),
   };
 }
 

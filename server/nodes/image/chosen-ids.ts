@@ -36,6 +36,24 @@ export function editedIds(tree: Tree, { kind, before }: Edit, parent?: ImageVers
   return { UID, GID };
 }
 
+/** Returns the IDs of an edit and of `parent` that no tool can have picked. Call it before `keepIds`. */
+export function explicitIds(tree: Tree, edit: Edit, parent?: ImageVersion): EditedIds {
+  const { before } = edit;
+  const [now, edited] = [accountsOf(tree), editedIds(tree, edit)];
+  const isNextFree = before === undefined ? () => true : nextFreeIds(now, edited, [before]);
+  const inherited = parent && manifestOf(parent)?.explicitIds;
+  const [UID = {}, GID = {}] = kinds.map((kind) => {
+    const [had, has] = [[...(before?.[kind].keys() ?? [])], [...now[kind].keys()]];
+    // usermod leaves an account in its line, while one that is removed and created again moves behind the others.
+    const isModified = (name: string): boolean =>
+      had.includes(name) &&
+      has.slice(0, has.indexOf(name)).every((other) => had.slice(0, had.indexOf(name)).includes(other));
+    const own = Object.entries(edited[kind]).filter(([name, id]) => isModified(name) || !isNextFree(id));
+    return { ...inherited?.[kind], ...Object.fromEntries(own) };
+  });
+  return { UID, GID };
+}
+
 export function chosenIds(tree: Tree, edit: Edit, image: Image): IsChosen {
   // The IDs of an imported system are its own.
   if (edit.kind === "import") return () => true;

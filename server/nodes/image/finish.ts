@@ -27,7 +27,7 @@ import { remainingSecrets, removeMachineFiles } from "./adapt/machine-files.ts";
 import { offerSignedLoaders } from "./adapt/signed-loaders.ts";
 import { connectOverlay, systemOf } from "./adapt/system.ts";
 import { keepIds, unappliedIds } from "./account-ids.ts";
-import { chosenIds, type Edit, editedIds } from "./chosen-ids.ts";
+import { chosenIds, type Edit, editedIds, explicitIds } from "./chosen-ids.ts";
 import { activateFiles } from "./adapt/activate-files.ts";
 import { checkBootFiles, hasNicDriver } from "./adapt/tree-check.ts";
 import { checkAgent, indexModules } from "./adapt/tree-programs.ts";
@@ -92,7 +92,7 @@ export async function finishVersion(
   report(removeInvalidNames(tree.root));
   if (isolated) report(await activateFiles(tree, parent && new Tree(parent.root), edit, finishing));
   const image = { ...facts, store };
-  const edited = editedIds(tree, edit, parent);
+  const edited = { editedIds: editedIds(tree, edit, parent), explicitIds: explicitIds(tree, edit, parent) };
   const { notes, ...ids } = keepIds(tree, image, chosenIds(tree, edit, image));
   report([...notes, ...unappliedIds(tree)]);
   report([...resetState(tree), ...removeMachineFiles(tree, "version"), ...remainingSecrets(tree)]);
@@ -117,7 +117,7 @@ export async function finishVersion(
     ...(await storeTree(tree, kernel, facts, finishing)),
     builtAtMs: Date.now(),
     ...ids,
-    editedIds: edited,
+    ...edited,
     packages,
   };
 }

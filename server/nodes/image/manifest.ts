@@ -12,6 +12,8 @@ export function newerFormatOf(value: unknown): number | undefined {
   return typeof formatVersion === "number" && formatVersion > imageFormatVersion ? formatVersion : undefined;
 }
 
+const idTables = z.record(z.enum(["UID", "GID"]), z.record(z.string(), z.int())).exactOptional();
+
 /** What is known of an image version: `manifest.json`, written last, so a directory without one is no version. */
 export const manifestSchema = z.object({
   formatVersion: z.literal(imageFormatVersion).exactOptional(),
@@ -51,9 +53,11 @@ export const manifestSchema = z.object({
   /** Like `rootDigest`, but with extended attributes and without times: equal for a rebuild that changes nothing. */
   contentDigest: z.string().exactOptional(),
   /** The IDs of accounts that only earlier versions have. No other account gets them. */
-  reservedIds: z.record(z.enum(["UID", "GID"]), z.record(z.string(), z.int())).exactOptional(),
+  reservedIds: idTables,
   /** The IDs that scripts, shells and imports have given to accounts, before any renumbering. It includes those of the base. */
-  editedIds: z.record(z.enum(["UID", "GID"]), z.record(z.string(), z.int())).exactOptional(),
+  editedIds: idTables,
+  /** The IDs that a script or a shell has clearly set by number. It includes those of the base. */
+  explicitIds: idTables,
   /** Of the root file system, the kernel and the initrd. */
   bytes: z.int(),
   node: z.object({ sha256: z.string(), version: z.string().optional() }),

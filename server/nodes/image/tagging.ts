@@ -1,15 +1,14 @@
 import { AppError } from "../../base/lib/errors.ts";
 import { currentTag } from "../../state/model/image-reference.ts";
 import { type ImageVersion, referenceOf } from "../../state/model/image.ts";
-import { changedIds } from "./account-ids.ts";
 import { checkStoredKernel } from "./adapt/tree-check.ts";
 import { driverRemedy, lackingText, lostDrivers, strandedDrivers } from "./drivers.ts";
-import { Tree } from "./foreign-tree.ts";
+import { heldVersions, idObstacle, idRemedy, ownerChanges, promotion } from "./held-versions.ts";
 import { offerToActiveHead } from "./offer.ts";
 import type { BuildProgress } from "./progress.ts";
 import { withdrawnVersions } from "./reuse.ts";
 import { waitForStandby } from "./standby.ts";
-import { moveTag } from "./tags.ts";
+import { confirmTag, moveTag } from "./tags.ts";
 import { createImageCatalog, manifestOf, storedVersion } from "./versions.ts";
 
 // Moves tags to the results of a build, an import or a shell.
@@ -35,7 +34,8 @@ export async function tagVersion(
 
 /**
  * Tags versions as soon as the other head has them too, if there is one, and names what they change for the nodes.
- * @throws AppError before any tag moves, if one of them cannot boot, or would become current without drivers that nodes have now
+ * @throws AppError before any tag moves, if one of them cannot boot, has IDs that have changed by accident, or would become
+ * current without drivers that nodes have now
  */
 export async function tagVersions(taggings: readonly Tagging[], options: Options): Promise<void> {
   const { store } = options;
@@ -49,16 +49,22 @@ export async function tagVersions(taggings: readonly Tagging[], options: Options
     moveTag(store, image.name, { ...move, ...(cached && { reused: true }) });
   }
   const [first] = held;
-  if (first === undefined) return;
-  const promotions = wanted.flatMap(({ version, tag }) =>
-    tag === undefined ? [] : `provision promote-image ${referenceOf(version)}`,
-  );
+  if (first === undefined) return settleHeldVersions(taggings, store);
+  const promotions = wanted.flatMap(({ version, tag }) => (tag === undefined ? [] : promotion(version, tag)));
   throw new AppError("conflict", `${first.text}; it is stored, but no tag has moved`, {
-    hint: `${first.remedy}; if no node needs them: ${promotions.join("; ")}`,
+    hint: `${first.remedy}: ${promotions.join("; ")}`,
   });
 }
 
-/** Checks a version, and reports what it changes. Returns why it must not get its tag. */
+/** A build that returns to the tagged version moves no tag, but it still ends the problem of a version that was held back. */
+function settleHeldVersions(taggings: readonly Tagging[], store: string): void {
+  for (const { image } of heldVersions(store, createImageCatalog(store)))
+    for (const { version, tag } of taggings)
+      if (tag !== undefined && version.name === image.name && version.architecture === image.architecture)
+        confirmTag(store, version, tag);
+}
+
+/** Checks a version, and reports what it changes. Returns why it must not get its tag; `remedy` introduces the promotion. */
 function review(
   { version: image, tag }: Tagging,
   { store, onNote }: Options,
@@ -76,13 +82,13 @@ function review(
     .flatMap((each) => lostDrivers(each, image));
   const lacking = [...new Set([...lost, ...strandedDrivers(image)])];
   const [text, remedy] = [lackingText(image, lacking), driverRemedy(image)];
-  if (tag === currentTag && lost.length > 0) return { text, remedy };
+  if (tag === currentTag && lost.length > 0) return { text, remedy: `${remedy}; if no node needs them` };
+  const obstacle = idObstacle(formers, image);
+  if (obstacle !== undefined) return { text: obstacle, remedy: `${idRemedy}; to accept the new IDs` };
   if (lacking.length > 0) onNote?.(`${text}; ${remedy}`);
-  const changes = former === undefined ? [] : changedIds(new Tree(former.root), new Tree(image.root));
-  if (changes.length > 0) {
-    const texts = changes.map(({ name, kind, from, to }) => `${name} (${kind} ${from} -> ${to})`);
-    onNote?.(`these accounts have other IDs now, so change the owner of their data: ${texts.join(", ")}`);
-  }
+  const changes = former === undefined ? [] : ownerChanges(former, image).map((change) => change.text);
+  if (changes.length > 0)
+    onNote?.(`these accounts have other IDs now, so change the owner of their data: ${changes.join(", ")}`);
   const contentOf = (each: ImageVersion): string => manifestOf(each)?.contentDigest ?? each.version;
   const same = withdrawnVersions(store, image.name).find((each) => contentOf(each) === contentOf(image));
   if (same !== undefined && formers.every((each) => contentOf(each) !== contentOf(image)))

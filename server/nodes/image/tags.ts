@@ -75,6 +75,16 @@ export function moveTag(store: string, name: string, move: TagMove & { version: 
   moveLink(store, name, { ...move, tag: link });
 }
 
+/** Records in the history that a build has resulted in the version that has the tag already. */
+export function confirmTag(
+  store: string,
+  { name, version }: { name: string; version: string },
+  tag: string,
+): void {
+  for (const { link } of tagLinks(store, name, tag).filter((each) => each.version === version))
+    remember(path.join(store, name), { atMs: Date.now(), tag: link, version, reused: true });
+}
+
 /**
  * Lets a tag name this version from now on, in one step: a tag that is there is never away for a moment. The history has the
  * move first, so whatever a tag names, it is known how it came there.

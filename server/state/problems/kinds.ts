@@ -226,6 +226,11 @@ export const headKinds = {
     remedy: "fix the cause, then run provision build-image",
     level: "warn",
   },
+  "image-ids": {
+    meaning: "The newest version of an image has no tag, because IDs that nobody has set have changed",
+    remedy: "set the former IDs and build again, or accept the new ones with provision promote-image",
+    level: "warn",
+  },
   "second-nic": {
     meaning:
       "Another NIC of the head is on the nodes' switch, and replies to ARP requests for the head's address",

@@ -151,6 +151,18 @@ test("a further useradd in a script does not get the data of a later one", slow,
   assert.match(await list("people", "opt/data"), / 1000\/1000 .*\/opt\/data$/m);
 });
 
+test("a script whose accounts exchange their IDs moves no tag", slow, async () => {
+  const script = (...names: string[]) =>
+    define("sorted", {
+      "customize.sh": `#!/bin/sh -e\n${names.map((name) => `useradd --system ${name}\n`).join("")}`,
+    });
+  await must(script("web", "database"));
+  const uid = await uidIn("sorted", "web");
+  const { exitCode, stderr } = await run(script("database", "web"));
+  assert.match(stderr, /web \(UID \d+ -> \d+\).* no tag has moved[^]*promote-image sorted@/);
+  assert.deepEqual([exitCode, await uidIn("sorted", "web")], [1, uid]);
+});
+
 test("a derived image follows the IDs that its base or a variable has changed", slow, async () => {
   const base = (script: string) =>
     must(

@@ -4,6 +4,9 @@ import { problemChecks } from "../../../../server/admin/doctor/problem-checks.ts
 import { Sender } from "../../../../server/admin/notifications/sender.ts";
 import { NotificationUseCases } from "../../../../server/admin/notifications/use-cases.ts";
 import { backupComponent, databaseComponent } from "../../../../server/admin/schedules/database.ts";
+import { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
+import { tagVersion } from "../../../../server/nodes/image/tagging.ts";
+import { addVersion } from "../../../support/images/image-versions.ts";
 import { createImageSchedules } from "../../../../server/admin/schedules/image-builds.ts";
 import { monotonicClock } from "../../../../server/base/lib/clock.ts";
 import { AppError } from "../../../../server/base/lib/errors.ts";
@@ -259,6 +262,18 @@ const cases = {
       isBroken = false;
       return run();
     };
+  },
+  "image-ids": async ({ core, log, use }, t) => {
+    const { imageStore: store } = core.config;
+    const [tagged, held] = [999, 998].map((uid, at) => {
+      const version = core.catalog.find(addVersion(store, "work", 2 - at, at === 0 ? "current" : undefined));
+      new Tree(version.root).write("/etc/passwd", `web:x:${uid}:0:::\n`);
+      return version;
+    });
+    const options = { store, tag: "canary", onProgress: () => {}, signal: t.signal };
+    await assert.rejects(tagVersion({ version: held }, options), /web \(UID 999 -> 998\).* no tag has moved/);
+    await use(createImageSchedules({ config: core.config, catalog: core.catalog, log }));
+    return () => tagVersion({ version: tagged }, { ...options, tag: "current" });
   },
   "second-nic": returned("arp", "second-nic"),
   "dhcp-pool": component(({ core, log }, isBroken, t) => {

@@ -56,10 +56,8 @@ test("a new user does not get a reserved UID because a group has that number", (
   assert.match(passwd, /^web:x:108:107:/m);
 });
 
-test("an account that takes the ID of a removed one is named, because it may be the same under a new name", (t) => {
-  const { passwd, notes } = finishCopy(t, { "/etc/passwd": "web:x:106:107:::\n" });
-  assert.match(passwd, /^web:x:106:/);
-  assert.match(notes, /IDs of removed accounts.*: web \(UID 106 of cache\)$/);
+test("an account that takes the ID of a removed one keeps it, because it may be the same under a new name", (t) => {
+  assert.match(finishCopy(t, { "/etc/passwd": "web:x:106:107:::\n" }).passwd, /^web:x:106:/);
 });
 
 test("an ID in sysusers.d that an existing account lacks is named", (t) => {

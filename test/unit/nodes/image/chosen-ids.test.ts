@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { accountsOf, keepIds } from "../../../../server/nodes/image/account-ids.ts";
-import { chosenIds, editedIds } from "../../../../server/nodes/image/chosen-ids.ts";
+import { chosenIds, editedIds, explicitIds } from "../../../../server/nodes/image/chosen-ids.ts";
 import { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
+import { idObstacle } from "../../../../server/nodes/image/held-versions.ts";
 import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
 import { hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
 import { emptyTree } from "../../../support/images/fake-system.ts";
@@ -18,8 +19,8 @@ function add(tree: Tree, users: Users): void {
   tree.write("/etc/passwd", lines.join(""));
 }
 
-/** Returns a function that settles IDs as a build does, stores the version, and returns its users. */
-function builder(t: TestContext) {
+/** Returns a function that settles IDs as a build does, stores the version, and returns its users. It adds to `held`. */
+function builder(t: TestContext, held: string[] = []) {
   const store = temporaryDirectory(t);
   let days = 100;
   return (name: string, { from = "", packages = {}, script = {}, isRecorded = true }): Users => {
@@ -30,10 +31,15 @@ function builder(t: TestContext) {
     keepIds(tree, image, chosenIds(tree, { kind: "definition", base }, image));
     const edit = { kind: "definition", base, before: accountsOf(tree) } as const;
     add(tree, script);
-    const fields = isRecorded ? { editedIds: editedIds(tree, edit, base) } : {};
+    const fields = isRecorded
+      ? { editedIds: editedIds(tree, edit, base), explicitIds: explicitIds(tree, edit, base) }
+      : {};
     const { reservedIds } = keepIds(tree, image, chosenIds(tree, edit, image));
+    const former = createImageCatalog(store).find(name);
     const reference = addVersion(store, name, (days -= 1), "current", { ...fields, reservedIds });
-    add(new Tree(createImageCatalog(store).find(reference).root), usersOf(tree));
+    const version = createImageCatalog(store).find(reference);
+    add(new Tree(version.root), usersOf(tree));
+    if (former !== undefined && idObstacle([former], version) !== undefined) held.push(name);
     return usersOf(tree);
   };
 }
@@ -170,3 +176,29 @@ test("a base's new ordinary account does not take the ID of a derived image's ac
   for (let count = 0; count < 2; count += 1)
     assert.deepEqual(build("work", { from: "base", script: { a: 1002 } }), { a: 1000, b: 1001 });
 });
+
+const changes: [what: string, first: object, second: object, isHeld: boolean][] = [
+  ["reorders its accounts", { script: { a: 999, b: 998 } }, { script: { b: 999, a: 998 } }, true],
+  ["replaces an account", { script: { a: 999 } }, { script: { b: 999 } }, true],
+  ["adds an account", { script: { a: 999 } }, { script: { b: 999, a: 998 } }, false],
+  ["sets another ID", { script: { a: 999 } }, { script: { a: 450 } }, false],
+  ["sets the ID of a removed account", { script: { a: 450 } }, { script: { b: 450 } }, false],
+  [
+    "gives the accounts of packages consecutive IDs",
+    { packages: { a: 999, b: 998 } },
+    { packages: { a: 999, b: 998 }, script: { a: 2001, b: 2002 } },
+    false,
+  ],
+];
+
+for (const [what, first, second, isHeld] of changes) {
+  test(`after a script ${what}, its version is ${isHeld ? "" : "not "}held back`, (t) => {
+    const held = [];
+    const build = builder(t, held);
+    for (const definition of [first, second]) {
+      build("work", definition);
+      build("top", { from: "work" });
+    }
+    assert.deepEqual(isHeld ? held.slice(0, 1) : held, isHeld ? ["work"] : []);
+  });
+}
