@@ -112,6 +112,7 @@ export function compose(config: Config, database: Database, options: ComposeOpti
     bmcAccounts,
     labDriver,
     fence,
+    nextBootProblems: (nodes) => bootFiles.nextBoots.freshProblems(nodes),
     recoveryHistory,
   });
   const { bmc, bmcSetups } = createBmcs({

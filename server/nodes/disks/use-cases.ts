@@ -50,7 +50,12 @@ export class DiskWipeUseCases {
           hint: "cancel the one-time boot, and order it again after the wipe",
         },
       );
-    const disks = chosenDisks(await knownDisks(deps, node), request.disks ?? [], node.name);
+    const { disks: wanted = [], all = false } = request;
+    if (wanted.length > 0 ? all : !all && !dryRun)
+      throw new AppError("invalid", "no disk wipe was scheduled", {
+        errors: [{ path: ["disks"], message: "expected either disks or all" }],
+      });
+    const disks = chosenDisks(await knownDisks(deps, node), wanted, node.name);
     if (!dryRun) {
       const id = randomBytes(8).toString("hex");
       const identities = disks.map(({ bytes, serial, path }): DiskIdentity => ({

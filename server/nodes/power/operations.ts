@@ -1,5 +1,5 @@
 import { operation, type Button } from "../../state/model/operation.ts";
-import { startsMachine, type PowerChange } from "../../state/model/power.ts";
+import { restartsMachine, startsMachine, type PowerChange } from "../../state/model/power.ts";
 import { locateRequestSchema, powerRequestSchema, type PowerRequest } from "../../state/model/requests.ts";
 import type { PowerResponse, PowerResult } from "../../state/model/responses/power.ts";
 import type { PowerUseCases } from "./use-cases.ts";
@@ -100,6 +100,7 @@ function button(verb: string, action: PowerChange): Button<PowerRequest, PowerRe
     skipsRecheck: true,
     options: [
       ...(startsMachine(action) ? [{ name: "networkBoot", label: "Make the next boot a network boot" }] : []),
+      ...(restartsMachine(action) ? [{ name: "force", label: "Also if the next boot would fail" }] : []),
       { name: "staggerSeconds", label: "Seconds between two nodes", type: "number" as const },
     ],
     notes: note === undefined ? [] : [note],
@@ -107,6 +108,7 @@ function button(verb: string, action: PowerChange): Button<PowerRequest, PowerRe
       range: values("range"),
       action,
       networkBoot: values("networkBoot") !== "",
+      force: values("force") !== "",
       staggerSeconds: Number(values("staggerSeconds")),
     }),
     outcome: ({ nodes }, dryRun) => ({

@@ -10,6 +10,7 @@ import type { PowerDriver, PowerTarget } from "../../state/model/power.ts";
 import { type Bmc, isOwnBmcAddress, writtenBmcAddress } from "../../state/model/settings/bmc.ts";
 import { parseBmcAddress, systemId } from "../../state/model/settings/bmc-address.ts";
 import type { BmcAccounts } from "../../state/store/bmc-accounts.ts";
+import type { NextBootProblems } from "../overlay/next-boots.ts";
 import { powerTiming } from "./timing.ts";
 import { bmcRefusal } from "../../state/model/isolation.ts";
 
@@ -20,6 +21,7 @@ export type PowerDeps = {
   bmcAccounts: BmcAccounts;
   labDriver: (() => Promise<PowerDriver>) | undefined;
   fence: Fence | undefined;
+  nextBootProblems: (nodes: readonly ClusterNode[]) => Promise<NextBootProblems>;
   recoveryHistory: { commanded: (node: ClusterNode) => Promise<void> };
 };
 

@@ -6,6 +6,7 @@ import {
   type LocatorResult,
   type PowerControl,
   type PowerTarget,
+  restartsMachine,
   startsMachine,
 } from "../../state/model/power.ts";
 import { recoveryAuthor } from "../../state/model/recovery.ts";
@@ -14,6 +15,7 @@ import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import { type BmcInventory, type BmcPart, bmcParts } from "../../state/model/responses/bmc.ts";
 import type { PowerResponse, PowerResult } from "../../state/model/responses/power.ts";
 import type { PowerLookup } from "../../state/model/findings.ts";
+import { bootProblemText } from "../overlay/next-boots.ts";
 import { BmcQueue, type Turn } from "./bmc-queue.ts";
 import { cancelled, type Denial, denialOf } from "./failures.ts";
 import { fenced } from "./fenced.ts";
@@ -104,7 +106,10 @@ export class PowerUseCases {
     }
     const pace = dryRun || staggerSeconds === 0 ? {} : { staggerMs: staggerSeconds * 1000 };
     const isCommand = !dryRun && request.action !== "on" && by !== recoveryAuthor;
-    const results = this.#select(request.range).map((node) =>
+    const nodes = this.#select(request.range);
+    const isChecked = restartsMachine(request.action) && request.force !== true;
+    const problems = isChecked ? await this.#deps.nextBootProblems(nodes) : undefined;
+    const results = nodes.map((node) =>
       this.#talk(
         node,
         {
@@ -114,6 +119,11 @@ export class PowerUseCases {
           onSwitched: (state) => this.#record(node, state, by),
         },
         async (power) => {
+          const problem = problems?.get(node.id);
+          if (problem !== undefined && (await power.status()).state !== "off")
+            throw new AppError("conflict", bootProblemText(problem), {
+              hint: `provision why ${node.name}; to go ahead anyway: provision power ${request.action} ${node.name} --force`,
+            });
           // The intent is stored even if the machine is off already or its BMC fails, so that the head never powers it on again.
           if (isCommand) await this.#deps.recoveryHistory.commanded(node);
           return await power.change(request);

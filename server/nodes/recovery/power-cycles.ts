@@ -41,6 +41,8 @@ export type PowerCyclesDeps = ResetsDeps & {
   responding: (nodes: readonly ClusterNode[]) => Promise<ReadonlySet<number>>;
   /** Returns why Slurm's state of the node forbids a power request. */
   slurmRefusal: (node: ClusterNode) => Promise<string | undefined>;
+  /** Returns why the next boot of the node would fail. */
+  nextBootProblem: (node: ClusterNode) => Promise<string | undefined>;
   readPower: (node: ClusterNode, signal: AbortSignal) => Promise<PowerResult | undefined>;
   switchPower: (
     node: ClusterNode,
@@ -274,13 +276,14 @@ export class PowerCycles {
   }
 
   async #recover(watch: Watch, signal: AbortSignal): Promise<void> {
-    const { history, slurmRefusal, readPower, headProblem } = this.#deps;
+    const { history, slurmRefusal, nextBootProblem, readPower, headProblem } = this.#deps;
     const { node } = watch;
     const reason = await slurmRefusal(node);
     if (reason !== undefined) return this.#refuse(watch, { kind: "leave", reason });
     // The machine may have been switched off or reset again since its BMC was read.
     const leastAgoMs = history.policyOf(node).bootMs / 2;
     if (this.#resets.has(node) && !(await this.#resets.read(node, history.nowMs, leastAgoMs))) return;
+    const problem = await nextBootProblem(node);
     const reading = await readPower(node, signal);
     await this.#probe([watch]);
     // The node may have returned, or an administrator may have acted, during these requests.
@@ -292,6 +295,8 @@ export class PowerCycles {
       if (action.kind === "on") await this.#request(watch, action, facts, signal);
       else this.#amend(node, { isSwitching: undefined });
     } else if ("reason" in action) this.#refuse(watch, action);
+    else if (action.kind === "cycle" && problem !== undefined)
+      this.#refuse(watch, { kind: "hold", reason: problem });
     else {
       await this.#countAttempt(node, facts, action.kind !== "fail");
       await this.#request(watch, action, { ...facts, attempts: facts.attempts + 1 }, signal);

@@ -136,7 +136,9 @@ export class FastRebootUseCases {
     const [status] = (await this.#power.status(node.name)).nodes;
     // A machine that an administrator has switched off stays off.
     if (status?.state !== "on" || !this.#awaitsKernel(node)) return;
-    const [cycle] = (await this.#power.change({ range: node.name, action: "cycle" }, "the head")).nodes;
+    // The old system has ended, so the cycle loses nothing even if the next boot has to wait.
+    const request = { range: node.name, action: "cycle", force: true } as const;
+    const [cycle] = (await this.#power.change(request, "the head")).nodes;
     const silence = `the next kernel did not report within ${formatRoundedDuration(kexecPatienceMs)}`;
     if (cycle?.error === undefined)
       await this.#fallBack(node, `${silence}, so the head power-cycled the node`);

@@ -19,8 +19,19 @@ export type OneTimeOrder = Omit<OneTimeBootResponse, "node"> & {
 /** The head serves the files of an order for this long after its start, and keeps an upload that no order uses for as long. */
 export const oneTimeFilesMs = 3_600_000;
 
+const pendingMs = 24 * 3_600_000;
+
+/** Returns an order as it stands at a time. It fails after a day, so that a later crash of the node cannot start an installer. */
+export function withExpiry(order: OneTimeOrder, nowMs: number): OneTimeOrder {
+  const { state, orderedAtMs } = order;
+  if (state !== "pending" || Math.abs(nowMs - orderedAtMs) < pendingMs) return order;
+  const error = "the node did not boot it within a day";
+  return { ...order, state: "failed", finishedAtMs: Math.min(orderedAtMs + pendingMs, nowMs), error };
+}
+
 /** Returns true while the node may fetch the files of the order. Setting the clock back does not prolong that time. */
-export function hasFiles({ state, startedAtMs = 0 }: OneTimeOrder, nowMs: number): boolean {
+export function hasFiles(order: OneTimeOrder, nowMs: number): boolean {
+  const { state, startedAtMs = 0 } = withExpiry(order, nowMs);
   return state === "pending" || (state === "started" && Math.abs(nowMs - startedAtMs) < oneTimeFilesMs);
 }
 

@@ -82,3 +82,8 @@ export type PowerDriver = {
   /** Opens the serial console; absent if the driver has none. `target.signal` aborts only the attempt to connect. */
   console?: (target: PowerTarget, options: ConsoleOptions) => Promise<ConsoleLink>;
 };
+
+/** Returns true if an action ends the running system and relies on the next boot. */
+export function restartsMachine(action: PowerChange): boolean {
+  return action === "cycle" || action === "reset";
+}

@@ -15,7 +15,8 @@ export const wipeRequestSchema = z.strictObject({
     .max(10_000)
     .readonly()
     .exactOptional()
-    .describe("Names, serial numbers or paths. Default: all."),
+    .describe("Names, serial numbers or paths. A dry run lists all disks by default."),
+  all: flag.describe("Wipe all disks. Either this or `disks` is required."),
   cancel: flag.describe("Cancel the pending wipe."),
   dryRun,
 });
@@ -25,6 +26,7 @@ export const powerRequestSchema = z.strictObject({
   range: z.string().min(1).describe("The nodes, as a range such as `n[001-004],@gpu`."),
   action: z.enum(powerChanges).describe("Only `shutdown` lets the operating system stop first."),
   networkBoot: flag.describe("Make the next boot, and only that one, a network boot."),
+  force: flag.describe("Also cycle or reset a machine whose next boot would fail."),
   staggerSeconds: z
     .number()
     .exactOptional()

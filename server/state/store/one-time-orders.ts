@@ -1,5 +1,6 @@
 import pLimit from "p-limit";
-import type { OneTimeOrder } from "../model/one-time-boot.ts";
+import { systemClock } from "../../base/lib/clock.ts";
+import { type OneTimeOrder, withExpiry } from "../model/one-time-boot.ts";
 import type { NodeTable } from "./node-table.ts";
 import type { NodeTables } from "./node-tables.ts";
 
@@ -8,7 +9,7 @@ import type { NodeTables } from "./node-tables.ts";
  * disk before it takes effect:
  *
  *     pending ──the loader has all files──▶ started ──next boot──▶ ended
- *        └──the machine cannot start it──▶ failed
+ *        └──the machine cannot start it, or a day passes──▶ failed
  */
 export class OneTimeOrders {
   readonly #orders: NodeTable<OneTimeOrder>;
@@ -19,10 +20,11 @@ export class OneTimeOrders {
   }
 
   of(nodeId: number): OneTimeOrder | undefined {
-    return this.#orders.get(nodeId);
+    const order = this.#orders.get(nodeId);
+    return order && withExpiry(order, systemClock.nowMs());
   }
 
-  /** Returns the orders by node ID. */
+  /** Returns the orders by node ID as they are stored, without their expiry. */
   all(): ReadonlyMap<number, OneTimeOrder> {
     return this.#orders.all();
   }

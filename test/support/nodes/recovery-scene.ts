@@ -22,6 +22,8 @@ type World = {
   brokenBmcs: Set<string>;
   responding: Set<string>;
   slurm: Map<string, string>;
+  /** Why the next boots of nodes would fail. */
+  nextBoots: Map<string, string>;
   /** The time of the last reset, for the machines whose BMCs report it. */
   resetMs: Map<string, number>;
   /** The time of the last heartbeat of each node that has been lost. */
@@ -66,6 +68,7 @@ async function openHead(t: TestContext, state: string, config: string, world: Wo
     headProblem: () => world.headProblem,
     responding: async (nodes) =>
       new Set(nodes.filter(({ name }) => world.responding.has(name)).map(({ id }) => id)),
+    nextBootProblem: async ({ name }) => world.nextBoots.get(name),
     slurmRefusal: async ({ name }) => world.slurm.get(name),
     heardAgoMs: ({ name }) => agoMs(world, world.heardMs.get(name)),
     clock: { nowMs: () => world.nowMs },
@@ -142,6 +145,7 @@ export async function recoveryScene(
     brokenBmcs: new Set(),
     responding: new Set(),
     slurm: new Map(),
+    nextBoots: new Map(),
     resetMs: new Map(),
     heardMs: new Map(),
   };

@@ -22,7 +22,7 @@ const text: CommandText = {
   summary: "boot a memory test, an installer or an EFI program once",
   description: `Orders that nodes start a kernel or an EFI program at their next network boot, instead of their image or their local disk. The boot after that is a normal one. AN INSTALLER CAN ERASE THE DISKS OF THESE NODES, so the command asks for confirmation.
 
-The command reads the files and uploads them to the head. It reboots no node: use provision reboot, which waits for the node's jobs, or provision power. An order stays pending until the node boots or you cancel it.
+The command reads the files and uploads them to the head. It reboots no node: use provision reboot, which waits for the node's jobs, or provision power. An order stays pending until the node boots or you cancel it, for at most a day.
 
 The answer file and the kernel arguments are templates with the same variables as those of the setting files. {{answerUrl}} is the URL of the rendered answer file. The node can fetch it for an hour after the start, without encryption. The program gets none of the node's usual kernel arguments.`,
   examples: [

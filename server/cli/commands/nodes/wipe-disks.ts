@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
 import type { RouteRequest } from "../../../admin/api/routes.ts";
 import type { WipeDisksResponse } from "../../../state/model/responses/jobs.ts";
@@ -16,8 +16,8 @@ The command lists the disks with the contents that the node last reported, and a
 
 The request applies to the next boot only. If that boot fails, it is not retried; run the command again.`,
   examples: [
-    ["provision wipe-disks n001 --dry-run", "show what would be lost"],
-    ["provision wipe-disks n001", "wipe all disks of n001, after confirmation"],
+    ["provision wipe-disks n001 --dry-run", "list the disks and their contents"],
+    ["provision wipe-disks n001 --all", "wipe all disks of n001, after confirmation"],
     ["provision wipe-disks n001 --disk sdb --yes", "wipe one disk without confirmation"],
     ["provision wipe-disks n001 --cancel", "cancel a pending wipe"],
   ],
@@ -25,23 +25,30 @@ The request applies to the next boot only. If that boot fails, it is not retried
 
 const route = "POST /api/v1/nodes/:name/wipe-disks";
 
-type Options = { disk?: string[]; yes?: boolean; cancel?: boolean };
+type Options = { disk?: string[]; all?: boolean; yes?: boolean; cancel?: boolean };
 
 export function addWipeDisks(program: Command, context: CliContext): void {
   const command = define(program, "wipe-disks", text)
     .argument("<node>", "name of a node")
     .option(
       "--disk <disk>",
-      "wipe only this disk, given by name (sdb), serial number or path; repeatable",
+      "wipe this disk, given by name (sdb), serial number or path; repeatable",
       collect,
     )
+    .addOption(new Option("--all", "wipe all disks of the node").conflicts("disk"))
     .option("-y, --yes", "do not ask for confirmation")
     .option("--cancel", "cancel a pending wipe, if the node has not started to boot with it");
   act<Options>(command, text, "changes", context, async (run, name = "") => {
-    const { disk, cancel, dryRun, yes } = run.options;
+    const { disk, all, cancel, dryRun, yes } = run.options;
     const wipe = (fields: Omit<RouteRequest<typeof route>, "name">): Promise<WipeDisksResponse> =>
       run.head((head) => renameFields({ disks: "--disk" }, () => head.call(route, { name, ...fields })));
     if (dryRun === true || cancel === true) return show(run, await wipe({ disks: disk, cancel, dryRun }));
+    if (disk === undefined && all !== true)
+      throw usageError(
+        "--disk",
+        "either this or --all is required",
+        `provision wipe-disks ${name} --dry-run`,
+      );
     const would = await wipe({ disks: disk, dryRun: true });
     if (yes !== true && !(await isSure(run, would))) return 1;
     // A name such as sdb may belong to another disk by now, so the request uses serial numbers where it can.

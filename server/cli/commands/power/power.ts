@@ -1,6 +1,11 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { limits } from "../../../base/lib/limits.ts";
-import { type PowerChange, powerChanges, startsMachine } from "../../../state/model/power.ts";
+import {
+  type PowerChange,
+  powerChanges,
+  restartsMachine,
+  startsMachine,
+} from "../../../state/model/power.ts";
 import type { HeadClient } from "../../client.ts";
 import { emptySelection } from "../../../state/model/node-range.ts";
 import { act, type CommandText, define } from "../../define.ts";
@@ -76,7 +81,12 @@ const changeTexts: Readonly<Record<PowerChange, CommandText>> = {
   },
 };
 
-type Options = Pace & { acceptCertificate?: boolean; networkBoot?: boolean; stagger?: number };
+type Options = Pace & {
+  acceptCertificate?: boolean;
+  networkBoot?: boolean;
+  force?: boolean;
+  stagger?: number;
+};
 
 export function addPower(program: Command, context: CliContext): void {
   const power = defineSubsystem(program, "power", "power nodes on or off through their BMCs", description);
@@ -105,13 +115,14 @@ function addChange(power: Command, action: PowerChange, context: CliContext): vo
   );
   if (startsMachine(action))
     command.option("--network-boot", "boot from the network, for the next boot only");
+  if (restartsMachine(action)) command.option("--force", "also restart a machine whose next boot would fail");
   act<Options>(command, text, "changes", context, async (run, range = "") => {
-    const { networkBoot = false, dryRun = false, stagger } = run.options;
+    const { networkBoot = false, dryRun = false, stagger, force } = run.options;
     // An older remote head does not know this field.
     const pace = stagger === undefined ? {} : { staggerSeconds: stagger };
     const results = await run.head(async (head) =>
       askEach(run, await namesIn(head, range), (name) =>
-        head.call("POST /api/v1/power", { range: name, action, networkBoot, dryRun, ...pace }),
+        head.call("POST /api/v1/power", { range: name, action, networkBoot, force, dryRun, ...pace }),
       ),
     );
     if (results.length === 0)

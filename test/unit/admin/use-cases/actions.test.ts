@@ -44,7 +44,7 @@ test("job rules, disk wipes and Slurm changes are recorded", async (t) => {
     "block n1",
     "unblock n1",
     "limit n2 4",
-    "wipe-disks n1 --yes",
+    "wipe-disks n1 --all --yes",
     "wipe-disks n1 --cancel",
   ])
     await run(...command.split(" "));

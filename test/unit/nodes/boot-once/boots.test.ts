@@ -170,7 +170,7 @@ test("neither recovery nor Slurm's power saving resets the program, even after a
   const node = core.directory.byName("n1") ?? assert.fail();
   const program = { name: "memtest", sha256: "0".repeat(64) };
   const order = { id: "1", state: "pending", program, initrds: [], format: programFormat(programBytes()) };
-  await core.oneTimeOrders.replace([[node.id, order as never]]);
+  await core.oneTimeOrders.replace([[node.id, { ...order, orderedAtMs: Date.now() }]]);
   before.lose("n1", "n2");
   await core.oneTimeBoots.open({ id: "1", file: "start" }, node.ip);
   const head = await before.restart();

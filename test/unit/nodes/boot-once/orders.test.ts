@@ -63,7 +63,7 @@ test("an order is recorded and shown, and keeps a disk wipe from being ordered",
   const { summary, findings } = await core.useCases.diagnose.why("n1");
   assert.match(summary, /no record of a request/);
   assert.match(findings.join("\n"), /one-time boot of linux: ordered/);
-  assert.match(await refuse("wipe-disks", "n1", "--yes"), /a one-time boot is pending/);
+  assert.match(await refuse("wipe-disks", "n1", "--all", "--yes"), /a one-time boot is pending/);
 });
 
 test("an upload arrives in pieces, resumes, and is checked against its digest and the limit", async (t) => {
@@ -130,4 +130,21 @@ test("a signature that no shim trusts gets a warning", async (t) => {
   const kernel = ["--kernel", file("signed", programBytes({ isSigned: true }))];
   assert.match(await run("boot-once", "all", ...kernel, "-n"), /^warning: n2: a dry run does not check/m);
   assert.match(await run("boot-once", "all", ...kernel, "--yes"), /^warning: n2: .* no shim that trusts/m);
+});
+
+test("an order that is pending for a day fails, and its files are withdrawn", async (t) => {
+  const { core, node, run, kernel } = await bootOnceScene(t);
+  await run("boot-once", "n1", ...kernel, "--yes");
+  const order = core.oneTimeOrders.of(node.id);
+  const age = (hours: number) =>
+    core.oneTimeOrders.replace([[node.id, { ...order, orderedAtMs: Date.now() - hours * 3_600_000 }]]);
+  await age(23);
+  assert.equal(core.oneTimeBoots.pending(node)?.id, order.id);
+  await age(25);
+  assert.equal(core.oneTimeBoots.pending(node), undefined);
+  assert.match(await run("boot-once", "--list"), /failed .* within a day/);
+  await assert.rejects(
+    core.oneTimeBoots.open({ id: order.id, file: "start" }, node.ip),
+    /no current one-time/,
+  );
 });

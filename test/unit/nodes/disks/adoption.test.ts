@@ -132,7 +132,9 @@ test("the disks of another cluster, of several nodes, or with a pending wipe are
 
   await boot("n1", lost("A", "ab".repeat(16)), lost("B", "cd".repeat(16)));
   assert.match(await refuse("adopt-disks", "n1"), /disks of several nodes/);
-  await run("wipe-disks", "n1", "--yes");
+  assert.match(await refuse("wipe-disks", "n1", "--yes"), /--disk: either this or --all is required/);
+  await assert.rejects(core.useCases.diskWipes.request({ node: "n1" }), /no disk wipe was scheduled/);
+  await run("wipe-disks", "n1", "--all", "--yes");
   assert.match(await refuse("adopt-disks", "n1", "--disk", "B"), /a disk wipe is pending/);
   await run("wipe-disks", "n1", "--cancel");
   assert.match(await run("adopt-disks", "n1", "--disk", "B"), /adopts sdb/);

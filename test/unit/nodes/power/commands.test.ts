@@ -206,3 +206,18 @@ test("the history has one entry for each power command, with the nodes that fail
   assert.equal(off?.error, undefined);
   assert.match(on?.error ?? "", /^n4: .*BMC.*; also failed on n5$/);
 });
+
+test("a running machine whose next boot would fail is cycled or reset only by force", async (t) => {
+  const { run, write, calls, provision } = await rack(t);
+  write("motd.hbs", "{{node.name}}");
+  await run("set-node", "n[1-2]", "--setting", "files./etc/motd.template=motd");
+  await run("power", "on", "n1");
+  write("motd.hbs", "{{node.nmae}}");
+  for (const action of ["cycle", "reset"]) {
+    const { stdout } = await provision("power", action, "n1", "--json");
+    assert.match(stdout, /its next boot would fail[^]*--force/);
+  }
+  await run("power", "cycle", "n2");
+  await run("power", "cycle", "n1", "--force");
+  assert.deepEqual(calls(), ["on n1", "on n2", "off n1", "on n1"]);
+});

@@ -100,6 +100,16 @@ test("power cycling is off in an existing configuration, and a node's setting ta
   assert.deepEqual(await head.pass(20), cycle);
 });
 
+test("a silent node is not cycled until its next boot can work", async (t) => {
+  const head = await recoveryScene(t, 10);
+  head.world.nextBoots.set("n1", "its next boot would fail: no kernel");
+  head.lose("n1");
+  assert.deepEqual(await head.pass(long), []);
+  assert.match(await head.why("n1"), /its next boot would fail: no kernel/);
+  head.world.nextBoots.clear();
+  assert.equal((await head.pass(long))[0], "n1 off");
+});
+
 test("nodes that were stopped, drained or never up are left alone, also by the next head", async (t) => {
   let head = await recoveryScene(t, 10);
   const { power, jobRules } = head.core.useCases;
