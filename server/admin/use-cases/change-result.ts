@@ -38,7 +38,7 @@ export async function describeAndCommit(
   const differences = differencesOf(change, allFiles);
   const changes = [...differences.groups, ...differences.nodes, ...(differences.services ?? [])];
   const hasEffect = !changes.every(isEmptyDiff);
-  const allEffects = effectsOf(hasEffect ? change : noChange, directory, inventory.isUp);
+  const allEffects = await effectsOf(hasEffect ? change : noChange, directory, inventory.isUp);
   const effects = withLiveUpdates(allEffects);
   // Only a dry run shows the content of files, so that it does not end up in the log of a script that stores them.
   const showsFiles = dryRun && changes.some(({ values }) => values.some(isFileContent));

@@ -267,7 +267,7 @@ export class ClusterUseCases {
     const check = (found: readonly ValidationError[]): Promise<void> =>
       checkTogether(checkInventory(found), review.errors);
     await pollSockets();
-    const answer = planResponse(target, view.directory, { hash, isUp });
+    const answer = await planResponse(target, view.directory, { hash, isUp });
     Object.assign(answer, secretChanges(target, view.directory, description.isFormer === true));
     const touched = touchedNodes(target, answer);
     const unused = localBootWarnings(touched, target.directory);
@@ -287,6 +287,7 @@ export class ClusterUseCases {
     const hazards = await this.#inventory.hazards(target);
     if (hazards.length > 0) answer.hazards = hazards;
     await this.#inventory.checkServers(target);
+    await pollSockets();
     const shown = withLiveUpdates(answer);
     const plan = { target, proposal, answer: this.#site.complete(shown, target, proposal, review) };
     // Ports, certificates and hazards can change without a change to the inventory, so they are checked again.

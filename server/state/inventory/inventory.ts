@@ -264,6 +264,7 @@ export class Inventory {
     await this.#probes.probe(readdressed(change).map(({ ip }) => ip));
     const proposed = withGroupsAndSiteFiles(directory, change);
     const affected = [...changedNodes(change), ...inheritingNodes(change, directory, proposed)];
+    await pollSockets();
     const spaceErrors = await this.#spaceErrors(affected, proposed);
     const fileErrors = await this.#fileErrors(change, affected, proposed, warn);
     return [...spaceErrors, ...fileErrors];

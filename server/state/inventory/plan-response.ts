@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { mapInSlices } from "../../base/lib/steps.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { option } from "../dhcp-options/option-table.ts";
 import { namesText } from "../model/names-text.ts";
@@ -32,11 +33,11 @@ export function planHash(newest: number, text: string): string {
 }
 
 /** Builds the plan for a target: the changes, and the nodes that need a reboot. */
-export function planResponse(
+export async function planResponse(
   target: Target,
   directory: Directory,
   { hash, isUp }: { hash: string; isUp: (node: ClusterNode) => boolean },
-): PlanResponse {
+): Promise<PlanResponse> {
   const { groups, nodes, services } = differencesOf(target, target.secret);
   const byName = (one: { name: string }, other: { name: string }): number =>
     naturalOrder(one.name, other.name);
@@ -45,7 +46,7 @@ export function planResponse(
     groups: groups.toSorted(byName),
     nodes: nodes.map((node) => markChosen(node, target)).toSorted(byName),
     ...(services && { services: services.toSorted(byName) }),
-    ...effectsOf(target, directory, isUp, target.directory),
+    ...(await effectsOf(target, directory, isUp, target.directory)),
     ...runningNodesOf(target, directory, isUp),
     applied: false,
   };
@@ -94,12 +95,12 @@ function markChosen(node: PlannedChange, { chosenAddresses }: Target): PlannedCh
 }
 
 /** Returns the nodes that inherit a change, and those that need a boot for it. `proposed` is required if site files change. */
-export function effectsOf(
+export async function effectsOf(
   { updated, removed, savedGroups, removedGroups, siteFiles }: Change,
   stored: Directory,
   isUp: (node: ClusterNode) => boolean,
   proposed: Directory = withGroups(stored, { savedGroups, removedGroups }),
-): Pick<PlanResponse, "inheritedBy" | "reboots"> {
+): Promise<Pick<PlanResponse, "inheritedBy" | "reboots">> {
   const changedGroups = new Set(
     [...savedGroups.map(({ after }) => after), ...removedGroups].map(({ name }) => name),
   );
@@ -111,8 +112,8 @@ export function effectsOf(
   const inheritedBy: string[] = [];
   const reboots: PlanResponse["reboots"][number][] = [];
   const isShared = changedGroups.size + siteFiles.length > 0;
-  for (const before of isShared ? stored.nodes() : replacements.keys()) {
-    if (gone.has(before)) continue;
+  await mapInSlices(isShared ? stored.nodes() : replacements.keys(), (before) => {
+    if (gone.has(before)) return;
     const after = replacements.get(before) ?? before;
     const inheritsChange = inherits(before, stored) || inherits(after, proposed);
     if (inheritsChange) inheritedBy.push(after.name);
@@ -122,7 +123,7 @@ export function effectsOf(
         : [];
     const because = [...values.map(({ path }) => path), ...templatesOf(after)];
     if (because.length > 0) reboots.push({ node: after.name, up: isUp(before), because });
-  }
+  });
   // A renamed node belongs at the position of its new name.
   const sorted = reboots.toSorted((one, other) => naturalOrder(one.node, other.node));
   return inheritedBy.length === 0 ? { reboots: sorted } : { inheritedBy, reboots: sorted };

@@ -95,7 +95,7 @@ test("requests sent in one go are answered in turn, each with its exact length",
   assert.match(answers[1]?.head ?? "", new RegExp(`content-length: ${kernelBytes.length}`, "i"));
 });
 
-test("more scripts in one go than are answered together: each is its own machine's, in turn", async (t) => {
+test("pipelined script requests each get their own machine's script, in order", async (t) => {
   const { say } = await rackFor(t);
   const macs = Array.from({ length: 200 }, (_, at) => `52-54-00-00-77-${at.toString(16).padStart(2, "0")}`);
   const requests = macs.map((mac) => `GET /boot/${mac}/script.ipxe HTTP/1.1\r\n`);
