@@ -149,15 +149,17 @@ export class RootKeeper {
       const isHead = url === file.urls.at(-1);
       // Each further attempt would write the whole damaged file to the disk again, and discard what the head has sent so far.
       if (!isHead && this.#damage.has(url)) continue;
+      // The query is a key, which must not appear in a report.
+      const [shown] = url.split("?");
       try {
         const result = await download(url, file, part, { signal, onProgress });
         if (result === "complete") return true;
         if (result === "busy" && isHead) return false;
-        if (result === "damaged") this.#noteDamage(url, `${url} sent a damaged file, which was not stored`);
-        errors.push(`${url} is ${result}`);
+        if (result === "damaged") this.#noteDamage(url, `${shown} sent a damaged file, which was not stored`);
+        errors.push(`${shown} is ${result}`);
       } catch (error) {
         signal.throwIfAborted();
-        errors.push(`${url}: ${messageOf(error)}`);
+        errors.push(`${shown}: ${messageOf(error)}`);
       }
     }
     throw new Error(errors.join("; "));

@@ -164,7 +164,7 @@ export function createBootFiles(deps: Deps) {
 
 /** Creates the renderer of node files, with the features that add files of their own. */
 function createNodeFiles(
-  { config, catalog, urls, tracker, registry, rotationStore, runningNodes, slurm }: Deps,
+  { config, catalog, urls, tracker, credentials, registry, rotationStore, runningNodes, slurm }: Deps,
   accounts: HeadAccounts | undefined,
   bootPlans: BootPlans,
 ): NodeFiles {
@@ -184,7 +184,9 @@ function createNodeFiles(
       planOf: (node) => bootPlans.planOf(node),
       urlsOf: (node, image) => {
         const mac = node.macs[0] ?? tracker.subjectOf(node)?.mac;
-        return mac === undefined ? [] : bootPlans.rootUrls(identityOf(mac, node), node, image);
+        return mac === undefined
+          ? []
+          : bootPlans.rootUrls(identityOf(mac, node), node, image, credentials.rootFileKey(node));
       },
       elapsedMs,
     }),

@@ -151,7 +151,7 @@ test("only a node's own address and token are accepted, and bad lines are skippe
   await until("the last line is stored", async () => (await messages("n002")).includes("last"));
   assert.deepEqual(await messages("n002"), ["first", "last"]);
   assert.partialDeepStrictEqual((await status())?.counters, {
-    denied: 6,
+    denied: 4,
     "dropped.malformed": 1,
     "dropped.too-long": 1,
   });

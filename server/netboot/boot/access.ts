@@ -89,6 +89,15 @@ export class BootAccess {
     throw new AppError("forbidden", `this request must come from a port below ${firstUnprivilegedPort}`);
   }
 
+  /**
+   * Rejects a request that only an initrd may send without a key.
+   * @throws AppError "forbidden" if the node has mounted its root, so that a user could be the sender
+   */
+  requireInitrd(node: ClusterNode, caller: Caller, step: Step): void {
+    if (["root", "up", "lost"].includes(this.#deps.stateOf(node).phase))
+      throw this.#error(node, caller, step, "running");
+  }
+
   /** Records whether the node's latest phase report was that it waits. Users can log in meanwhile, so it is protected as if it were up. */
   noteWaiting({ id }: ClusterNode, isWaiting: boolean): void {
     if (isWaiting) this.#waitingMs.set(id, this.#deps.clock.nowMs());

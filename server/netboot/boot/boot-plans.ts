@@ -102,11 +102,11 @@ export class BootPlans {
     ];
   }
 
-  /** Returns the URLs from which the node can download a root file: its rack cache, and then the head. */
-  rootUrls(machine: BootIdentity, node: ClusterNode, image: ImageVersion): string[] {
+  /** Returns the URLs from which a running node can download a root file: its rack cache, and then the head. */
+  rootUrls(machine: BootIdentity, node: ClusterNode, image: ImageVersion, key: string): string[] {
     // The URLs go into a live file, which must not depend on the state of the cache. The agent skips a cache that fails.
     const cache = this.#deps.caches.configured(node);
-    const fromHead = this.#deps.urls.ipv4.rootImage(machine, image);
+    const fromHead = `${this.#deps.urls.ipv4.rootImage(machine, image)}?key=${key}`;
     return cache === undefined ? [fromHead] : [cacheUrl(cache, image, "root"), fromHead];
   }
 

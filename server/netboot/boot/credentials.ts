@@ -115,6 +115,11 @@ export class Credentials {
     return keyedDigest(this.#headKey, `tls-logs ${id} ${machineId}`);
   }
 
+  /** Returns the key with which a running node downloads root files. It permits nothing else, and is the same for every boot. */
+  rootFileKey({ id, machineId }: ClusterNode): string {
+    return keyedDigest(this.#headKey, `root-file ${id} ${machineId}`);
+  }
+
   /** Returns the secret that is sealed in a TPM's challenge. `subject` names the boot and the TPM. */
   tpmSecret(subject: string): string {
     return keyedDigest(this.#headKey, `tpm ${subject}`);

@@ -5,6 +5,7 @@ import type { Directory } from "../../state/model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../../state/model/image.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { BootAccess } from "./access.ts";
+import { equal } from "./boot-id.ts";
 import type { BootFile } from "./boot-urls.ts";
 import type { Credentials } from "./credentials.ts";
 
@@ -36,10 +37,21 @@ export function requireBoot(deps: FileAccessDeps, request: FileRequest, bootId: 
 }
 
 /**
+ * Returns the node that requests a root file. That file contains what the image hides from users, so a running node needs its `key`.
+ * @throws AppError as `requireNode` does, and "forbidden" for a user of the node
+ */
+export function requireRootFile(deps: FileAccessDeps, request: FileRequest, key: string): Requester {
+  const requester = requireNode(deps, request);
+  const { node } = requester;
+  if (!equal(key, deps.credentials.rootFileKey(node))) deps.access.requireInitrd(node, request, "image");
+  return requester;
+}
+
+/**
  * Returns the node that a file request is for.
  * @throws AppError "not-found" for an unknown machine, "forbidden" if the request is not from the node's address
  */
-export function requireNode(
+function requireNode(
   { directory, access }: FileAccessDeps,
   { machine, address, file }: FileRequest,
 ): Requester {

@@ -58,7 +58,9 @@ export function rootDiskSource({ catalog, planOf, urlsOf, elapsedMs }: RootDiskS
         image: referenceOf(image),
         ...(file && { file: { ...file, urls: urlsOf(node, image) } }),
       };
-      return { files: [{ path: rootDiskConfigFile, content: `${JSON.stringify(config, undefined, 2)}\n` }] };
+      const content = `${JSON.stringify(config, undefined, 2)}\n`;
+      // The head's URL contains a key.
+      return { files: [{ path: rootDiskConfigFile, content, secret: true }] };
     },
   };
 }

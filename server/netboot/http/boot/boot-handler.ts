@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Booting } from "../../boot/create.ts";
-import { requireBoot, type FileAccessDeps, requireImage, requireNode } from "../../boot/file-access.ts";
+import { requireBoot, type FileAccessDeps, requireImage, requireRootFile } from "../../boot/file-access.ts";
 import type { ScriptClient } from "../../boot/boot-script.ts";
 import { type Dialect, type OneTimePath, readIdentity, splitSerial } from "../../boot/boot-urls.ts";
 import type { NodeInitrds } from "../../boot/node-initrds.ts";
@@ -63,7 +63,7 @@ type Target<Kind> = Extract<BootTarget, { kind: Kind }>;
  *     /boot/MACHINE/BOOT_ID/overlay
  *     /boot/MACHINE/BOOT_ID/IMAGE/VERSION/{kernel,initrd}
  *     /boot/MACHINE/BOOT_ID/IMAGE/VERSION/overlay   the overlay, if a rack cache sent kernel and initrd
- *     /boot/MACHINE/IMAGE/VERSION/root.squashfs
+ *     /boot/MACHINE/IMAGE/VERSION/root.squashfs   with ?key=KEY from a running node
  *     /boot/MACHINE/once/ID/FILE            the files of a one-time boot
  *     /boot/once/ID/answer
  *     /images/…                             for rack caches
@@ -211,9 +211,10 @@ async function sendImageFile(
   const { bootPlans, bootQueue, initrds, transfers } = deps;
   const { bootId, file: step } = target;
   const fileRequest = { machine: parseMachine(target.machine), address: clientAddress(request), file: step };
+  const [, key = ""] = (request.url ?? "").split("?key=");
   // Only the URL of the root file has no boot ID.
   const { subject, node } =
-    bootId === undefined ? requireNode(deps, fileRequest) : requireBoot(deps, fileRequest, bootId);
+    bootId === undefined ? requireRootFile(deps, fileRequest, key) : requireBoot(deps, fileRequest, bootId);
 
   const image = findImage(deps, subject, step, target.image);
   const path = step === "initrd" ? await initrds.pathOf(node, image) : storedPath(image, step);

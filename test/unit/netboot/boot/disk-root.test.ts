@@ -170,7 +170,7 @@ test("a node's live file follows the tag of its image", async (t) => {
   });
   const config = () => {
     const [file] = source.of(node, directory)?.files ?? [];
-    assert.equal(file?.path, rootDiskConfigFile);
+    assert.deepEqual([file?.path, file?.secret], [rootDiskConfigFile, true]);
     return JSON.parse(String(file.content));
   };
   const moveTag = (version: string): void => {

@@ -94,6 +94,25 @@ test("an image without a squashfs cannot boot with a root in RAM, and the reason
   assert.match(rootOf(other) ?? "", /^nfs4:/, "by NFS it boots");
 });
 
+test("a running node gets a root file only with its key, which its users cannot read", async (t) => {
+  const { base, bootPlans, bootToken, credentials, image, node, nodeRequest } = await openRack(t);
+  const machine = { mac: node.macs[0] };
+  const [url = ""] = bootPlans.rootUrls(machine, node, image, credentials.rootFileKey(node));
+  const withoutKey = base + new URL(url).pathname;
+  const token = await bootToken();
+  const statuses = (): Promise<number[]> =>
+    Promise.all(
+      [url, withoutKey, `${withoutKey}?key=0`].map(
+        async (each) => (await fetch(each, { method: "HEAD" })).status,
+      ),
+    );
+  assert.deepEqual(await statuses(), [200, 200, 200]);
+  for (const phase of ["root", "up"]) {
+    await nodeRequest("n1/phase", token, { phase });
+    assert.deepEqual(await statuses(), [200, 403, 403], phase);
+  }
+});
+
 test("at most eight running nodes download a root file at once", async (t) => {
   const rack = await openRack(t);
   // The file is too large for the socket buffers, so a download lasts until its client reads or closes it.
