@@ -13,7 +13,7 @@ export function parseJobArchitecture(text: unknown): JobArchitecture | undefined
   return text === "any" ? text : architectures.find((each) => each === text);
 }
 
-/** The member list of an older head has no architectures; its members all run the head's programs. */
+/** A member that has not reported its architecture counts as having this machine's. */
 export function architectureOfMember(
   member: { architecture?: ProcessorArchitecture } | undefined,
 ): ProcessorArchitecture {

@@ -14,7 +14,7 @@ export type Member = {
   address: string;
   groups: readonly string[];
   role: "node" | "head";
-  /** As its agent last reported it; the head's own until then. Older heads omit it. */
+  /** As its agent last reported it; the head's own until then. */
   architecture?: ProcessorArchitecture;
   /** Takes jobs of others. */
   guests: boolean;
@@ -43,7 +43,7 @@ export type Membership = {
   version: string;
   /** Members send with the first key, and accept all. */
   keys: readonly ClusterKey[];
-  /** The version of the trusted authorities (secrets.ts). A member that has another requests its certificate again. Older heads omit it. */
+  /** The version of the trusted authorities (secrets.ts). A member that has another requests its certificate again. */
   authorities?: string;
   members: readonly CertifiedMember[];
   users: UserRule;
@@ -91,7 +91,7 @@ export const maxGossipSlowdown = 8;
 export const membersHeader = "Provision-Members";
 
 /**
- * `publicKey`: the member's own, made in this boot. P-256, SPKI in PEM. Older agents omit `architecture`. `boot` is the number in the
+ * `publicKey`: the member's own, made in this boot. P-256, SPKI in PEM. `boot` is the number in the
  * certificate that the member has for this key. A restored head keeps it, because another number would end the member's jobs.
  */
 export type CertificateRequest = { publicKey: string; architecture?: ProcessorArchitecture; boot?: number };

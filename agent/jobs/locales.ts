@@ -1,9 +1,9 @@
 /** Compares the locales of a job with those of a node. A program whose locale is missing uses the C locale without any message. */
-import { localeDirectory, needsLocaleData, normalizedLocale } from "../../common/locale-data.ts";
+import { needsLocaleData } from "../../common/locale-data.ts";
 import type { LocalRequest } from "../local/server.ts";
 import { treeSuffix, unknown, type User } from "../shared/fingerprints.ts";
 import { localePath } from "../shared/locale-fingerprint.ts";
-import { isComparablePath, notCompared, type PathComparison } from "../shared/path-comparison.ts";
+import { isComparablePath, type PathComparison } from "../shared/path-comparison.ts";
 
 export type JobLocales = {
   user: User;
@@ -59,17 +59,14 @@ async function differenceOf(
   member: number,
   comparison: PathComparison,
 ): Promise<string | undefined> {
-  const onMember = async (path: string): Promise<string | undefined> =>
-    (await comparison.fingerprintsOn(member, [path])).get(path);
   const path = localePath(name, searchPath === undefined);
-  const [[meaning], theirs] = await Promise.all([comparison.meanings([path], user), onMember(path)]);
+  const [[meaning], onMember] = await Promise.all([
+    comparison.meanings([path], user),
+    comparison.fingerprintsOn(member, [path]),
+  ]);
+  const theirs = onMember.get(path);
   const own = meaning?.local[0]?.fingerprint;
-  if (theirs === notCompared) return undefined;
-  if (theirs === unknown) {
-    // An older agent can report only whether it has the locale's directory.
-    const directory = await onMember(`${localeDirectory}/${normalizedLocale(name)}`);
-    return directory === (own === "absent" ? "absent" : "directory") ? undefined : "cannot be compared";
-  }
+  if (theirs === unknown) return "cannot be compared";
   if (theirs === own) return undefined;
   if (theirs === "absent") return "is not installed";
   return own === "absent" ? "is missing here, but installed" : "has another version";

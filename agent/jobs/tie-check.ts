@@ -1,7 +1,7 @@
 import { posix } from "node:path";
 import { messageOf } from "../../common/errors.ts";
 import { type Fingerprint, treeSuffix, type User } from "../shared/fingerprints.ts";
-import { type Meaning, notCompared, type PathComparison } from "../shared/path-comparison.ts";
+import { type Meaning, type PathComparison } from "../shared/path-comparison.ts";
 import type { Tie, Ties } from "./ties.ts";
 
 /** Returns why a job cannot run on a node, or undefined if it can. */
@@ -70,10 +70,7 @@ function isMissing(fingerprint: Fingerprint = ""): boolean {
 
 function missingUtility(lookups: readonly Tie[], theirs: Map<string, Fingerprint>): string | undefined {
   const utilities = lookups.flatMap(({ kind, path }) => (kind === "utility" ? [path] : []));
-  const installed = utilities.filter((path) => {
-    const fingerprint = theirs.get(path) ?? "";
-    return fingerprint === notCompared || fingerprint.startsWith("program ");
-  });
+  const installed = utilities.filter((path) => theirs.get(path)?.startsWith("program ") === true);
   const names = new Set(installed.map((path) => posix.basename(path)));
   return utilities.map((path) => posix.basename(path)).find((name) => !names.has(name));
 }

@@ -1,7 +1,7 @@
 /** The sizes of the area in which an x86 CPU saves its registers: for the features that the kernel has enabled, and for all. */
 export type XsaveSizes = { enabledBytes: number; supportedBytes: number };
 
-/** `xsave` is absent on other architectures than x86, and in the offers of agents before release 0.5.0. */
+/** `xsave` is absent on other architectures than x86. */
 export type CpuFeatures = { architecture: string; flags: readonly string[]; xsave?: XsaveSizes };
 
 /** x86 flags that programs can use. The others describe the kernel, virtualization or mitigations, and may differ between nodes. */

@@ -9,7 +9,7 @@ export type FileIdentity = {
   mapping: boolean;
   path: string;
   identity: string;
-  /** The locks that it holds. An older agent omits this and the next field. */
+  /** The locks that it holds. */
   locks?: string | undefined;
   /** The modification time of the file. The source sends it only for an installed file that has no digest. */
   modified?: string | undefined;

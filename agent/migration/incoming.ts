@@ -18,27 +18,23 @@ import { type TemporaryTree, totalOf } from "./local-files.ts";
 import { directReader } from "./proc-reader.ts";
 import { chooseFirstPid, sharedPid } from "./process-ids.ts";
 import {
-  keepsOwnProc,
+  abilities,
   linkMessage,
   moveMessage,
   noBytes,
   notBetter,
   type Offer,
-  takesLocks,
-  takesTemporaryFiles,
   decodeUtf8,
 } from "./protocol.ts";
 import { watchRestore } from "./restore-progress.ts";
 import { stepTarget, type TargetEffect, type TargetEvent, targetStart } from "./target-machine.ts";
 import { spaceRefusal, TreeReceiver } from "./temporary-files.ts";
 
-const abilities = [takesTemporaryFiles, keepsOwnProc, takesLocks];
-
 /** CRIU restores all processes at once. Each reads this much of its image before it frees that part. */
 const restoreStepMiB = 128;
 
 /** Returns the most memory that the job, its images and its temporary files take during the move. */
-function peakMemoryMiB({ needs, processes = Infinity, temporaryBytes = {} }: Offer): number {
+function peakMemoryMiB({ needs, processes, temporaryBytes }: Offer): number {
   const fileBytes = Object.values(temporaryBytes).reduce((sum, bytes) => sum + bytes, 0);
   return (
     needs.memoryMiB + Math.min(needs.memoryMiB, processes * restoreStepMiB) + Math.ceil(fileBytes / 2 ** 20)
@@ -54,7 +50,6 @@ export class IncomingMove {
   readonly #beganAtMs = performance.now();
   readonly #decided = Promise.withResolvers<void>();
   readonly #files: TreeReceiver;
-  readonly #source: string;
   #state = targetStart;
   #channel: Channel;
   #job: HostedJob | undefined;
@@ -69,7 +64,6 @@ export class IncomingMove {
     this.#context = context;
     this.#offer = offer;
     this.#channel = channel;
-    this.#source = from.name;
     this.#files = new TreeReceiver(offer.job.owner, channel);
     this.decided = this.#decided.promise;
     channel.onMessage = (type, payload) => this.#fromSource(type, payload);
@@ -119,7 +113,7 @@ export class IncomingMove {
     const state = this.#state;
     switch (effect) {
       case "accept":
-        return void this.#channel.send(moveMessage.accepted, Buffer.from(abilities.join(" ")));
+        return void this.#channel.send(moveMessage.accepted, Buffer.from(abilities));
       case "restore":
         return this.#step(() => this.#restore());
       case "confirmHome":
@@ -191,8 +185,9 @@ export class IncomingMove {
   #admit(from: Member): HostedJob {
     const context = this.#context;
     const { job, history, needs, cause, cpu, maxCost = Infinity } = this.#offer;
+    if (job.hasOwnProc !== true) throw new Error("the agent that has started the job is too old to move it");
     const { uid } = job.owner;
-    const noSpace = spaceRefusal(this.#offer.temporaryBytes ?? {});
+    const noSpace = spaceRefusal(this.#offer.temporaryBytes);
     const ask = { uid, cores: Math.max(needs.cores, job.cores), memoryMiB: job.memoryMiB };
     const reply = context.reserve({ ...ask, memoryMiB: Math.max(ask.memoryMiB, needs.memoryMiB) }, from.id);
     if (reply === undefined) throw new Error("it has not measured its load yet");
@@ -255,8 +250,7 @@ export class IncomingMove {
   async #verify(job: HostedJob): Promise<void> {
     const { group } = job;
     const { trees } = this.#files;
-    // All jobs of an older agent have the same IDs, and an upgrade must still be able to drain them.
-    const pid = group && job.description.hasOwnProc === true ? sharedPid(group.path) : undefined;
+    const pid = group && sharedPid(group.path);
     if (pid !== undefined) throw new Error(`another job there also has the process ID ${pid}`);
     // The tracker starts only now, so that it does not take tar and CRIU for other users of the files.
     job.tracker = new FileTracker(
@@ -285,11 +279,6 @@ export class IncomingMove {
     job.restsUntilMs = nowMs + restMs(this.#offer.cause, job.lastMoveMs, job.history.balancingMoves);
     this.#context.register(job);
     job.resume(this.#payload);
-    if (this.#offer.temporaryBytes === undefined) {
-      const warning = `has moved from ${this.#source}, whose agent is too old to move temporary files; any that it had are still there`;
-      this.#context.say(`job ${job.description.id} ${warning}`);
-      job.sendHome(frame.note, Buffer.from(`mexec: warning: the job ${warning}\n`));
-    }
     // CRIU needs its action script until it exits.
     void job.running.then(() => this.#store?.close());
   }

@@ -4,26 +4,16 @@ import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
 import { serial } from "../lib/serial.ts";
 import type { Channel } from "../peers/channel.ts";
-import { isDeletedTemporary, type JobResources, type OpenResource } from "./blockers.ts";
+import { type JobResources, type OpenResource } from "./blockers.ts";
 import type { Context } from "./context.ts";
 import { initFileOf, type PageTransfer } from "./criu.ts";
 import type { HostedJob } from "./hosted-job.ts";
 import { ImageStore } from "./image-store.ts";
 import { inspectJob } from "./inspect.ts";
 import { awaitedLock, flushFiles, identitiesOf, type JobGroup } from "./job-group.ts";
-import { isJvmCounters, type TemporaryTree } from "./local-files.ts";
+import { type TemporaryTree } from "./local-files.ts";
 import { directReader } from "./proc-reader.ts";
-import {
-  isTooOld,
-  keepsOwnProc,
-  linkMessage,
-  moveMessage,
-  noBytes,
-  type Offer,
-  takesLocks,
-  takesTemporaryFiles,
-  decodeUtf8,
-} from "./protocol.ts";
+import { linkMessage, moveMessage, noBytes, type Offer, decodeUtf8 } from "./protocol.ts";
 import { openFileDifference, uncomparedFiles } from "./requirements.ts";
 import { continueSleeps } from "./sleeping-threads.ts";
 import {
@@ -82,7 +72,6 @@ export class OutgoingMove {
   #listening = Promise.withResolvers<void>();
   #snapshot: Uint8Array = noBytes;
   #accepted = false;
-  #targetAbilities: readonly string[] = [];
   #frozenResources: JobResources = { open: [], sockets: new Map() };
   #sentTrees: readonly TemporaryTree[] = [];
   readonly #hungUp = new AbortController();
@@ -145,9 +134,7 @@ export class OutgoingMove {
     channel.onMessage = (type, payload) => this.#fromTarget(type, payload);
     channel.onClose = (error) => {
       const { name } = this.#plan.target;
-      const reason = isTooOld(error?.message ?? "")
-        ? `${name}: its agent is too old for migration; reboot the node`
-        : (error?.message ?? `${name} closed the connection`);
+      const reason = error?.message ?? `${name} closed the connection`;
       this.#dispatch({ kind: "disconnected", reason });
     };
   }
@@ -163,31 +150,12 @@ export class OutgoingMove {
       this.#dispatch({ kind: "declined", reason: `${target.name}: ${decodeUtf8(payload)}` });
     else if (type === moveMessage.unknown)
       this.#dispatch({ kind: "unresolved", reason: `${target.name} restarted during the handover` });
-    else if (type === moveMessage.accepted) this.#onAccepted(decodeUtf8(payload));
+    else if (type === moveMessage.accepted) this.#onAccepted();
   }
 
-  #onAccepted(abilities: string): void {
-    const { dryRun, open = [], trees = [] } = this.#plan;
-    const { job, target } = this.#plan;
-    if (job.description.hasOwnProc === true && !abilities.split(" ").includes(keepsOwnProc))
-      return this.#fail(
-        `${target.name}: its agent is too old to give the job its own /proc; reboot the node`,
-      );
-    this.#targetAbilities = abilities.split(" ");
-    const tooOld = this.#tooOldFor(open, trees);
-    if (tooOld !== undefined) return this.#fail(tooOld);
+  #onAccepted(): void {
     this.#accepted = true;
-    this.#dispatch(dryRun ? { kind: "failed", reason: "dry run" } : { kind: "accepted" });
-  }
-
-  /** Returns the reason if the target's agent would drop something of the job. */
-  #tooOldFor(open: readonly OpenResource[], trees: readonly TemporaryTree[]): string | undefined {
-    const hasFiles = trees.length > 0 || open.some(({ path }) => isDeletedTemporary(path));
-    const hasLocks = open.some(({ path, locks = [] }) => locks.length > 0 || isJvmCounters(path));
-    const reason = (what: string): string =>
-      `${this.#plan.target.name}: its agent is too old to take the job's ${what}; reboot the node`;
-    if (hasFiles && !this.#targetAbilities.includes(takesTemporaryFiles)) return reason("temporary files");
-    return hasLocks && !this.#targetAbilities.includes(takesLocks) ? reason("locks") : undefined;
+    this.#dispatch(this.#plan.dryRun ? { kind: "failed", reason: "dry run" } : { kind: "accepted" });
   }
 
   #fromHome(type: number, payload: Uint8Array): void {
@@ -313,9 +281,7 @@ export class OutgoingMove {
     this.#frozenResources = resources;
     const trees = await this.#movableTrees(resources);
     const use = { description: job.description, open: resources.open, trees };
-    const refusal =
-      this.#tooOldFor(resources.open, trees) ??
-      (await openFileDifference(this.#context, use, this.#plan.target));
+    const refusal = await openFileDifference(this.#context, use, this.#plan.target);
     if (refusal !== undefined) throw new Error(refusal);
     await this.#sendTrees(trees, channel);
     const uncompared = await uncomparedFiles(this.#context, use);

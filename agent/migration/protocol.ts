@@ -27,9 +27,8 @@ export type JobDescription = {
   /** As declared with `mexec --cores` and `--memory`; 0 MiB if not declared. */
   cores: number;
   memoryMiB: number;
-  /** It has had its own /proc and range of process IDs from its start. An older agent starts a job without them. */
+  /** The node that starts the job sets this, and gives it its own /proc and range of process IDs. No other job can move. */
   hasOwnProc?: boolean;
-  /** An older home node omits it. */
   requirements?: Requirements;
 };
 
@@ -50,10 +49,10 @@ export type Offer = {
   pipes: readonly string[];
   /** The deleted file from which the job's init runs (agent/native/mexecd/migratable.c). */
   initFile: string;
-  /** The size of the job's temporary files, by directory. An older agent, which does not track them, omits it. */
-  temporaryBytes?: Readonly<Record<string, number>>;
-  /** The number of the job's processes. An older agent omits it. */
-  processes?: number;
+  /** The size of the job's temporary files, by directory. */
+  temporaryBytes: Readonly<Record<string, number>>;
+  /** The number of the job's processes. */
+  processes: number;
   /** The target declines if the job would cost more there (balance.ts). */
   maxCost?: number;
 };
@@ -83,7 +82,7 @@ export const moveMessage = {
   trees: 7,
   /** Source: a part of the tar archive of those files. */
   archive: 8,
-  /** Target: its abilities, such as `takesTemporaryFiles`, separated by spaces. An older agent has fewer or none. */
+  /** Target: `abilities`. */
   accepted: 16,
   listening: 17,
   restored: 18,
@@ -92,15 +91,12 @@ export const moveMessage = {
   declined: 20,
   /** Target, in reply to a query: it does not know the move, as after a restart. */
   unknown: 21,
-  /** Target: the restore is still copying memory. Agents before release 0.5.0 do not send it, and ignore it. */
+  /** Target: the restore is still copying memory. */
   progress: 22,
 } as const;
 
-export const takesTemporaryFiles = "temporary-files";
-export const keepsOwnProc = "own-proc";
-
-/** It includes the locked file of a JVM. */
-export const takesLocks = "locks";
+/** A source of the previous release moves no job to a target that does not list these. */
+export const abilities = "temporary-files own-proc locks";
 
 /** Messages between the home node and a node that has the job, besides the job's own frames (local/frames.ts). */
 export const linkMessage = {
@@ -121,11 +117,6 @@ export const linkMessage = {
 
 /** The reason for declining an automatic move that is not worthwhile. It is no error. */
 export const notBetter = "it is not clearly less loaded";
-
-/** Whether an error is how an agent without migration rejects the channel. The wording differs between releases. */
-export function isTooOld(message: string): boolean {
-  return /(?:no channels of kind|unsupported channel type) migration\b/.test(message);
-}
 
 export const noBytes: Uint8Array = new Uint8Array();
 

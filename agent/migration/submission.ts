@@ -24,7 +24,7 @@ import { HomeRelay } from "./home-relay.ts";
 import { HostedJob } from "./hosted-job.ts";
 import { loopback } from "./loopback.ts";
 import { chooseFirstPid } from "./process-ids.ts";
-import { type Hello, isTooOld, type JobDescription, type Requirements } from "./protocol.ts";
+import { type Hello, type JobDescription, type Requirements } from "./protocol.ts";
 
 const placesTried = 8;
 
@@ -87,18 +87,11 @@ export class Submissions {
         continue;
       }
       const node = place.kind === "home" ? name : place.name;
-      const others = (names ?? this.#context.members().map((each) => each.name)).filter(
-        (each) => each !== node,
-      );
       const result = await followJob(asker, {
         node,
         detached: job.spec.detached,
         start: (listener) => this.#start(place, this.#describe(node, request, job), job, listener),
-        isRetried: (message) => {
-          if (isTooOld(message)) names = others;
-          const elsewhere = isTooOld(message) && (others.length > 0 || asked === null);
-          return tried < placesTried && (elsewhere || message.includes(noPlace));
-        },
+        isRetried: (message) => tried < placesTried && message.includes(noPlace),
       });
       if (result === "done") return;
     }
@@ -204,8 +197,7 @@ export class Submissions {
         if (detached) channel.end();
       },
       lost: (message, node) => {
-        const hint = isTooOld(message) ? " (its agent is too old; reboot the node)" : "";
-        if (!detached) listener.lost(`${message}${hint}`, node);
+        if (!detached) listener.lost(message, node);
       },
       moved: (node) => {
         listener.frame(frame.moved, Buffer.from(node));

@@ -5,18 +5,16 @@ import type { Reply, JobAsk } from "./reserve.ts";
 /**
  * Encodes the messages on a channel of kind `ask`, which members use to reserve job slots on each other. One channel
  * carries all requests from one member to another. The requester chooses `number`, and the ANSWER repeats it. All
- * integers are little-endian. `guests` is the number of remote jobs on the node that replies.
+ * integers are little-endian. `guests` is the number of remote jobs on the node that replies. An agent ignores messages of unknown kinds,
+ * so a new fact about an ASK is a message before it.
  *
  *     1 ASK      number u32 · uid u32 · memory MiB u32 · hundredths of processors u32
  *     2 ANSWER   number u32 · refusal u8 (0: accepted) · reservation u32 · estimate: runnable f32, cores u32, speed f32, memory and
  *                free memory MiB u32, serving f32, guests u32
  *     3 RELEASE  reservation u32
- *     4 ARCHITECTURE  text: the processor architecture that the job in the next ASK requires. It is a separate message
- *                because older agents drop an ASK of another length, but ignore messages of unknown kinds.
- *     5 EXCEEDS  text: the slot limits that the job in the next ASK may exceed. It is sent before ARCHITECTURE, because
- *                older agents apply ARCHITECTURE only to the message that directly follows it.
- *     6 TURN     queue u32 · waited ms f64: the job in the next ASK waits if it is refused (waitlist.ts). It is sent
- *                first, for the same reason.
+ *     4 ARCHITECTURE  text: the processor architecture that the job in the next ASK requires.
+ *     5 EXCEEDS  text: the slot limits that the job in the next ASK may exceed.
+ *     6 TURN     queue u32 · waited ms f64: the job in the next ASK waits if it is refused (waitlist.ts).
  *     7 OFFER    queue u32: the node has a slot for that queue. The requester replies with an ASK or a DECLINE.
  *     8 DECLINE  queue u32
  */

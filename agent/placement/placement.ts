@@ -79,11 +79,7 @@ export class Placement {
     const architecture = ask.architecture ?? architectureOfMember(this.#deps.member(from));
     const reply = this.#reservations.ask({ ...ask, architecture }, from, host, this.#deps.nowMs());
     this.#offerSlot();
-    // Older agents send no architecture. Such an agent cannot decode the refusal "architecture" and would keep
-    // retrying, so the refusal "blocked" is sent instead.
-    const isUnknown =
-      reply.kind === "refused" && reply.refusal === "architecture" && ask.architecture === undefined;
-    return isUnknown ? { ...reply, refusal: "blocked" } : reply;
+    return reply;
   }
 
   release(reservation: number, from: number): void {

@@ -1,4 +1,3 @@
-import { messageOf } from "../../common/errors.ts";
 import { parseJson } from "../../common/parse-json.ts";
 import type { Channel, Peers } from "../peers/channel.ts";
 import { ExpiringMap } from "./expiring-map.ts";
@@ -32,9 +31,6 @@ const channelKind = "fingerprints";
 export const maxPaths = 16_384;
 const maxPathLength = 4096;
 const peerValidMs = 5000;
-
-/** Stands for every fingerprint of a member whose release lacks the channel. */
-export const notCompared = "not compared";
 
 export function isComparablePath(path: unknown): path is string {
   return typeof path === "string" && path.startsWith("/") && path.length <= maxPathLength;
@@ -84,10 +80,9 @@ export class PathComparison {
     ]);
     return meanings.filter((meaning) => {
       if (!meaning.shared.every(isShared)) return true;
-      return meaning.local.some(({ path, fingerprint }) => {
-        const other = theirs.get(path);
-        return other !== notCompared && (meaning.end === "private" || other !== fingerprint);
-      });
+      return meaning.local.some(
+        ({ path, fingerprint }) => meaning.end === "private" || theirs.get(path) !== fingerprint,
+      );
     });
   }
 
@@ -140,22 +135,16 @@ export class PathComparison {
   }
 
   async #request(member: number, paths: readonly string[]): Promise<Fingerprint[]> {
-    try {
-      const channel = await this.#deps.peers.open(member, channelKind, {});
-      const response = await new Promise<Uint8Array>((resolve, reject) => {
-        channel.onMessage = (_, bytes) => resolve(bytes);
-        channel.onClose = (error) => reject(error ?? new Error("the node sent no fingerprints"));
-        channel.send(0, Buffer.from(JSON.stringify(paths)));
-        channel.end();
-      });
-      const list = parseJson(Buffer.from(response).toString());
-      if (Array.isArray(list) && list.every((each) => typeof each === "string")) return list;
-      throw new Error("invalid list of fingerprints");
-    } catch (error) {
-      if (!/(?:no channels? of kind|unsupported channel type) fingerprints\b/.test(messageOf(error)))
-        throw error;
-      return paths.map(() => notCompared);
-    }
+    const channel = await this.#deps.peers.open(member, channelKind, {});
+    const response = await new Promise<Uint8Array>((resolve, reject) => {
+      channel.onMessage = (_, bytes) => resolve(bytes);
+      channel.onClose = (error) => reject(error ?? new Error("the node sent no fingerprints"));
+      channel.send(0, Buffer.from(JSON.stringify(paths)));
+      channel.end();
+    });
+    const list = parseJson(Buffer.from(response).toString());
+    if (Array.isArray(list) && list.every((each) => typeof each === "string")) return list;
+    throw new Error("invalid list of fingerprints");
   }
 
   async #respond(channel: Channel, bytes: Uint8Array): Promise<void> {

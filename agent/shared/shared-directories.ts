@@ -35,11 +35,8 @@ const headId = 0;
 const ownTableValidMs = 500;
 const peerTableValidMs = 5000;
 
-/** The one directory that agents without the `mounts` channel share. */
-const legacyDirectory = "/shared";
-
-/** `table` is undefined until the member has responded, and null if it has no table to give. */
-type PeerTable = { atMs: number; table?: MountTable | null; received: Promise<MountTable | null> };
+/** `table` is undefined until the member has responded, and empty if the request has failed. */
+type PeerTable = { atMs: number; table?: MountTable; received: Promise<MountTable> };
 
 /** Finds out which members have the same directory as this machine at a path, by comparing mount tables. */
 export class SharedDirectories {
@@ -110,9 +107,8 @@ export class SharedDirectories {
     return members;
   }
 
-  #matches(table: MountTable | null, directory: string): boolean {
-    const path = posix.resolve("/", directory);
-    return table === null ? isWithin(legacyDirectory, path) : isSameDirectory(this.#table(), table, path);
+  #matches(table: MountTable, directory: string): boolean {
+    return isSameDirectory(this.#table(), table, posix.resolve("/", directory));
   }
 
   #dropExpired(): void {
@@ -138,7 +134,7 @@ export class SharedDirectories {
     return isHeadPath ? this.#headPaths : this.#deps.exported;
   }
 
-  async #request(member: number, exported: MountTable): Promise<MountTable | null> {
+  async #request(member: number, exported: MountTable): Promise<MountTable> {
     try {
       const channel = await this.#deps.peers.open(member, channelKind, exported);
       const response = await new Promise<Uint8Array>((resolve, reject) => {
@@ -148,7 +144,7 @@ export class SharedDirectories {
       });
       return parseMountPoints(response);
     } catch {
-      return null;
+      return [];
     }
   }
 
@@ -166,7 +162,7 @@ export class SharedDirectories {
   async #confirmed(listed: MountTable, from: Member): Promise<MountTable> {
     if (from.role === "head") return listed;
     if (this.#headPaths.length > 0 || this.#deps.exported.length > 0) return this.#headPaths;
-    const ofHead = (await this.#request(headId, [])) ?? [];
+    const ofHead = await this.#request(headId, []);
     return listed.filter(({ path, location }) =>
       ofHead.some((each) => each.path === path && each.location === location),
     );

@@ -34,7 +34,7 @@ export type MachineReport = {
   freeBytes: number | undefined;
   /** Absent if the member has no seat, or has not checked its etcd yet. */
   etcd: EtcdHealth | undefined;
-  /** The seat that `etcd` describes. Release 0.3.0 does not send it. */
+  /** The seat that `etcd` describes. */
   seatId?: string | undefined;
   /** The names of the members that this one cannot reach. */
   unreachable: string[];

@@ -59,7 +59,6 @@ export class PeerHead implements AsyncDisposable {
     await this.#channel.call(this.#peer, "/member", undefined, timeoutsMs.greeting);
     const limit = AbortSignal.any([signal, AbortSignal.timeout(timeoutsMs.transfer)]);
     const response = await this.#channel.request(this.#peer, { path, signal: limit });
-    if (response.statusCode === 404) throw new AppError("not-found", "it runs an earlier release");
     if (response.statusCode !== 200) await readResult(response);
     const header = response.headers[backupHeader];
     if (typeof header !== "string") return undefined;

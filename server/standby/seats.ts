@@ -152,7 +152,7 @@ export class Seats {
     const learner = members.find(({ seat }) => seat?.votes === false);
     const report = learner && this.#machine.observe(learner.id);
     // After an attempt that was withdrawn, the member reports the failure of its old seat until it knows the new one.
-    const isOutdated = report?.seatId !== undefined && report.seatId !== learner?.seat?.id;
+    const isOutdated = report?.seatId !== learner?.seat?.id;
     const health = isOutdated ? undefined : report?.etcd;
     const isStalled = nowMs - (this.#learnerSinceMs ?? nowMs) > catchUpMs;
     if (learner !== undefined && this.#failure === undefined && (health?.hasFailed === true || isStalled)) {

@@ -5,7 +5,7 @@ import { after, afterEach, before, describe, it } from "node:test";
 import { criuCommand } from "../support/images/criu-image.ts";
 import { killMigratables } from "../support/migration/migration-job.ts";
 import { createMigrationRack, type MigrationRack } from "../support/migration/migration-rack.ts";
-import { checkOut } from "../support/releases/release-checkout.ts";
+import { checkOut, previousRelease } from "../support/releases/release-checkout.ts";
 import { timeLimit } from "../support/general/time-limit.ts";
 import { until } from "../support/general/until.ts";
 
@@ -139,13 +139,13 @@ describe("a migratable job", timeLimit(300), () => {
   });
 });
 
-describe("during an upgrade, while n003 runs release 0.7.0", timeLimit(600), () => {
+describe("during an upgrade, while n003 runs the previous release", timeLimit(600), () => {
   before(async () => {
     const { cluster } = rack;
     const [checkout, build] = [join(cluster.place, "release"), join(cluster.place, "release-build")];
-    await checkOut("3eb77bbc", checkout);
-    const { cachedNativeProgram } = await import(join(checkout, "test/support/cached-compiler.ts"));
-    const { bundledAgent } = await import(join(checkout, "test/support/cluster-rack.ts"));
+    await checkOut(previousRelease.commit, checkout);
+    const { cachedNativeProgram } = await import(join(checkout, "test/support/jobs/cached-compiler.ts"));
+    const { bundledAgent } = await import(join(checkout, "test/support/cluster/cluster-rack.ts"));
     mkdirSync(build);
     const program = await cachedNativeProgram(join(build, "native"));
     await cluster.end(3, "SIGTERM");
@@ -156,10 +156,9 @@ describe("during an upgrade, while n003 runs release 0.7.0", timeLimit(600), () 
     });
   }, timeLimit(300));
 
-  it("a drain moves its jobs, although they have equal IDs, and they can move again", async (t) => {
+  it("a drain moves its jobs, and they can move again", async (t) => {
     const shells = await Promise.all([1, 2, 3].map(() => startShell("n003")));
     for (const shell of shells) {
-      assert.equal(shell.pid, 2);
       await shell.run("kept=$RANDOM$RANDOM; echo $kept >kept-$kept; sleep 3300 </dev/null &");
     }
     rack.cluster.change(3, { drained: true });
@@ -180,19 +179,14 @@ describe("during an upgrade, while n003 runs release 0.7.0", timeLimit(600), () 
     assert.deepEqual(await Promise.all(shells.map(({ ended }) => ended)), [7, "SIGHUP", 0]);
   });
 
-  it("it gets its own jobs back, but no job of a newer agent", async () => {
+  it("jobs of both releases move to it and back", async () => {
     await until("n003 runs jobs", async () => {
       return (await rack.cluster.run(1, "mexec", ["-N", "-n", "n003", "true"])).exitCode === 0;
     });
     const [old, current] = [await startShell("n003"), await startShell("n002")];
-    for (const node of ["n002", "n003"]) await move(old.id, node);
-    assert.equal(await old.run("echo $$"), "2");
-    const reason = "n003: its agent is too old to give the job its own /proc; reboot the node";
-    for (const options of [[], ["--dry-run"]]) {
-      const { stderr } = await rack.migrate(...options, current.id, "n003");
-      assert.equal(stderr, `cannot move ${current.id}: ${reason}`);
+    for (const shell of [old, current]) {
+      for (const node of ["n001", "n003", "n002"]) await move(shell.id, node);
+      assert.equal(await shell.run(ownName), "bash");
     }
-    assert.equal(await current.run(ownName), "bash");
-    await move(current.id, "n001");
   });
 });

@@ -264,30 +264,11 @@ describe("mpmake", timeLimit(300), () => {
     assert.deepEqual([where("a"), jobs.length], ["xx", 2]);
   });
 
-  it("observes the lines that a home node of release 0.5.0 sends", async () => {
-    const marker = "0123456789abcdef";
-    const words = ["--mpmake-watch", "a", "/bin/sh", "sh", "-c", "echo >a; echo >b"];
-    const env = { MPMAKE_WATCH: `${marker}\n--\n\n\n+${work}\n` };
-    const { stderr } = await execa(join(place, "native/mpmake/sh"), words, { env, cwd: work, reject: false });
-    const records = stderr.split(marker).filter((record) => /^[CSE]/.test(record));
-    assert.deepEqual(records, [`C${work}/a\0`, `SI${work}/b\0`, "E\0"]);
-  });
-
   it("removes the other files of a lost line before it retries", async () => {
     dying = 1;
     const result = await make("a:\n\t@ln -s nowhere $@.tmp && ln -s nowhere $@\n", ["--force-remote"]);
     assert.equal(result.exitCode, 0, result.stderr);
     assert.equal(jobs.length, 2);
-  });
-
-  it("runs the lines that a home node of an earlier release sends", async () => {
-    const send = (script: string, MPMAKE_PROGRAMS: string) => {
-      const words = ["--mpmake-node", "a", "", "-c", "--mpmake-shell", "/bin/sh", "--", script];
-      return execa(join(place, "native/mpmake/sh"), words, { env: { MPMAKE_PROGRAMS }, reject: false });
-    };
-    assert.equal((await send("echo 'a\\tb'", "cat\n")).stdout, "a\\tb");
-    assert.equal((await send("echo one | cat", "cat\n")).stdout, "one");
-    assert.equal((await send("echo one | missing", "missing\n")).exitCode, 127);
   });
 
   it("runs sub-makes, + lines and local-only lines locally, but distributes a sub-make's recipes", async () => {

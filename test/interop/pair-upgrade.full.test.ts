@@ -1,19 +1,25 @@
-/** Upgrades a pair that release 0.3.0 has formed, by the steps of docs/standby.md. */
+/** Upgrades a pair that the previous release has formed, by the steps of docs/standby.md, and opens the stored files of the first pairs. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { execa } from "execa";
 import type { HeadsResponse } from "../../server/state/model/responses/heads.ts";
 import { readOrEmpty } from "../../server/base/os/files.ts";
 import { provisionCommand, provisionVersion } from "../../server/paths.ts";
 import { writeImageVersions } from "../support/images/image-versions.ts";
-import { createMachines, formPair, type Machine, nodeNames } from "../support/standby/pair-machines.ts";
-import { checkOut } from "../support/releases/release-checkout.ts";
+import {
+  createMachines,
+  emptyMachines,
+  formPair,
+  type Machine,
+  nodeNames,
+} from "../support/standby/pair-machines.ts";
+import { checkOut, previousRelease as release } from "../support/releases/release-checkout.ts";
 import { temporaryDirectory } from "../support/general/temporary.ts";
 import { timeLimit } from "../support/general/time-limit.ts";
 import { until } from "../support/general/until.ts";
 
-const release = { commit: "ff603eab", version: "0.3.0" };
 const imageVersion = "20260101-00000001";
 
 const addNode = (machine: Machine, number: number): Promise<string> =>
@@ -34,7 +40,7 @@ async function upgrade(machine: Machine): Promise<void> {
 }
 
 test(
-  "a pair of release 0.3.0 is upgraded one member at a time, and loses nothing",
+  "a pair of the previous release is upgraded one member at a time, and loses nothing",
   timeLimit(1800),
   async (t) => {
     const checkout = temporaryDirectory(t);
@@ -69,7 +75,7 @@ test(
     writeImageVersions(head1.file("images"), [imageVersion]);
     await until("the file", () => readOrEmpty(head2.file("etc/power")) === "written during the upgrade");
     await until("the image", () => existsSync(head2.file(`images/debian-13/${imageVersion}`)));
-    assert.match(await head2.refuse("backup", `${head2.root}/early.db`), /head1 has an older version/);
+    await head2.run("backup", `${head2.root}/early.db`);
     await head1.waitFor("the copies", ({ canFailOver }) => canFailOver);
     const exported = await head1.run("export", "--secrets");
 
@@ -106,5 +112,32 @@ test(
     assert.ok((await head1.run("export")).includes(longText("third")));
     await head1.run("rollback", String(changes[0]?.number), "--yes", "--force");
     assert.ok((await head1.run("export")).includes(longText("first")));
+  },
+);
+
+// The archive has the files of the three members of a stopped pair of release 0.3.0, whose commands were those at the start of the test above.
+test(
+  "the membership and the etcd data of the first release with two heads still open",
+  timeLimit(900),
+  async (t) => {
+    const { head1, head2, witness } = await emptyMachines(t, provisionCommand, "/run/provision-stored-pair");
+    await execa`tar -xpf ${join(import.meta.dirname, "../support/standby/stored-pair.tar.xz")} -C ${head1.file("..")}`;
+    for (const machine of [witness, head1, head2]) machine.start();
+    for (const head of [head1, head2]) await head.waitFor("the pair", ({ canFailOver }) => canFailOver);
+    await addNode(head2, 3);
+    const [active, standby] =
+      (await head1.status()).members[0]?.state === "active" ? [head1, head2] : [head2, head1];
+    await active.stop("SIGKILL");
+    await standby.waitFor("the takeover", ({ members }) =>
+      members.some(({ name, state }) => name === standby.name && state === "active"),
+    );
+    assert.deepEqual(await nodeNames(standby), ["n1", "n2", "n3"]);
+    assert.match(await standby.run("list-tokens"), /^before +viewer/m);
+    assert.match(await standby.run("rotate", "status", "--json"), /"secret": "host-key"[^]*"state": "done"/);
+    assert.ok((await standby.run("export")).includes(longText("second")));
+    const { changes } = JSON.parse(await standby.run("history", "--json"));
+    const first = changes.findLast(({ command }) => command === "set-group");
+    await standby.run("rollback", String(first.number), "--yes", "--force");
+    assert.ok((await standby.run("export")).includes(longText("first")));
   },
 );

@@ -36,7 +36,7 @@ static void take_moved(struct run *run, const char *node) {
   loss->moves++;
 }
 
-/* Agents before release 0.5.0 send no job ID after the reason. */
+/* The payload has the reason, a NUL and the job's ID. */
 static void take_home(struct run *run, const char *payload, size_t length) {
   const size_t reason = strnlen(payload, length);
   snprintf(run->job, sizeof run->job, "%s", reason + 1 < length ? payload + reason + 1 : "");

@@ -24,7 +24,6 @@
 #include "attempt.h"
 #include "child.h"
 #include "descriptors.h"
-#include "released-home.h"
 #include "remote-job.h"
 
 #define ATTEMPTS_ON_NODES 3
@@ -161,7 +160,7 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
       close(attempt.output);
       break;
     }
-    /* The next run must not take this one's object from ccache. An older agent neither withholds nor reports the entry. */
+    /* The next run must not take this one's object from ccache. */
     if (recipe->compiles) setenv("CCACHE_RECACHE", "1", 1);
     if (loss->lost) {
       attempt_undo(line, &attempt);
@@ -283,7 +282,6 @@ static int run_step(const struct line *line, const char *path, int holder) {
 
 int mpsh_main(int argc, char **argv) {
   const char *mode = argc > 1 ? argv[1] : "", *target = getenv(TARGET_VARIABLE), *path;
-  if (strcmp(mode, RELEASED_MODE) == 0) return released_line_main(argc, argv);
   if (argc <= LINE_ARGUMENTS || !is_listed(LINE_MODE " " STEP_MODE " " RESTART_MODE, mode)) return mpwatch_main(argc, argv);
   int holder;
   const struct line line = {.build = build_open(argv[2], &path, &holder), .make = argv[3], .file = argv[4], .arguments = argv + LINE_ARGUMENTS, .target = target == NULL ? "" : target};

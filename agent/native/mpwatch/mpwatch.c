@@ -44,9 +44,9 @@ static void resolve_target(struct watch *watch, const char *target) {
 
 /* Returns the list of inherited descriptors, or NULL if the settings are missing. */
 static char *read_settings(struct watch *watch, const char *target) {
-  const char *name = getenv(WATCH_VARIABLE) != NULL ? WATCH_VARIABLE : RELEASED_WATCH_VARIABLE, *text = getenv(name);
+  const char *text = getenv(WATCH_VARIABLE);
   char *rest = text == NULL ? NULL : must(strdup(text));
-  unsetenv(name);
+  unsetenv(WATCH_VARIABLE);
   watch->marker = strsep(&rest, "\n");
   const char *options = strsep(&rest, "\n");
   char *descriptors = strsep(&rest, "\n");

@@ -11,10 +11,7 @@
 #define PROVISION_REPORT_H
 
 #define WATCH_MODE "--mpmake-watch"
-/* A node of release 0.5.0 lets a line change the files of other recipes. It does not know this name, and so refuses the line. */
 #define WATCH_VARIABLE "MPMAKE_WATCH_2"
-/* A home node of release 0.5.0 sends the same lines under this name, and understands all records. */
-#define RELEASED_WATCH_VARIABLE "MPMAKE_WATCH"
 #define SAVED_BYTES_MOST (1 << 20)
 #define MARKER_BYTES 16
 

@@ -10,7 +10,7 @@ struct capacity {
   struct buffer received;
   bool is_known; /* this connection has delivered a report */
   unsigned tasks;
-  struct machines machines; /* an older agent reports none */
+  struct machines machines;
   char home[128];  /* this machine's name in the cluster */
   char error[512]; /* the agent's last refusal */
 };

@@ -82,7 +82,8 @@ async function send(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const hint = `start or restart Provision on this head, or run the command on ${name}`;
-  if (socket === undefined) throw new AppError("conflict", "this standby runs an older version", { hint });
+  if (socket === undefined)
+    throw new AppError("conflict", "this standby has not recorded its socket", { hint });
   const headers = { "content-type": "application/json" };
   const outgoing = request({
     socketPath: socket,

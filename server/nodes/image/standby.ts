@@ -13,7 +13,7 @@ import type { BuildProgress } from "./progress.ts";
 const otherHeadSchema = z.object({
   /** The facts apply only while this file exists, so they end when the machine becomes a single head. */
   membershipFile: z.string(),
-  /** The local socket of the head that has written the file. Release 0.3.0 omits it. */
+  /** The local socket of the head that has written the file. A stored file may lack it. */
   socket: z.string().optional(),
   name: z.string(),
   /** True if the store with this file is the standby's. */

@@ -114,7 +114,7 @@ function compareMemory(machines: readonly Machine[], results: Results): void {
   }
 }
 
-/** The agents of earlier releases report no bank, so banks count only if every machine has them. */
+/** Stored hardware may lack the banks, so banks count only if every machine has them. */
 function withCommonSlotNames(machines: readonly Machine[]): readonly Machine[] {
   const lacksBanks = ({ hardware }: Machine): boolean =>
     hardware.memoryModules?.every(({ bank }) => bank === undefined) === true;

@@ -367,7 +367,6 @@ export class Registry {
         address: given.ip,
         groups: groupsOf(node),
         role: "node",
-        // An agent that does not report its architecture can run jobs only with the head's own mexec.
         architecture: architectureOfMember(this.#bindings.get(id)),
         ...jobsOfMember(jobRules(id)),
         ...(backends?.has(id) === true ? { serves: true } : {}),

@@ -149,7 +149,7 @@ export class Synchronizer {
         own !== undefined &&
         (other === undefined || local.isPinned(name));
       const source = missing.get(name);
-      // Removing a foreign item from etcd would make a standby of an earlier release delete it.
+      // A foreign item is not this head's to apply or to remove.
       if (own === undefined && other !== undefined && local.isForeign(other)) base.set(name, now);
       else if (source !== undefined && (source.isWritable !== true || decision === "publish"))
         held.set(source.path, source.reason);

@@ -24,7 +24,7 @@ export type MemberBinding = {
   boot: number;
   credentialDigest: string;
   publicKey: string;
-  /** Absent if the agent is too old to report it. */
+  /** A stored binding may lack it. */
   architecture?: ProcessorArchitecture;
   given?: Pick<ClusterNode, "name" | "ip">;
 };

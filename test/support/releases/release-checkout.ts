@@ -4,6 +4,9 @@ import { execa } from "execa";
 
 const repository = resolve(import.meta.dirname, "../../..");
 
+/** The head and the agents must work together with those of this release. */
+export const previousRelease = { commit: "b2dd1c63", version: "0.8.0" };
+
 /** Puts the files of a commit into `checkout`, ready to run. */
 export async function checkOut(commit: string, checkout: string): Promise<void> {
   mkdirSync(join(checkout, ".node/bin"), { recursive: true });

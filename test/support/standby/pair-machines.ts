@@ -45,14 +45,11 @@ const addresses = { head1: "10.77.0.1", head2: "10.77.0.3", witness: "10.77.0.4"
 
 export type Machines = Record<keyof typeof addresses, Machine> & { rack: Rack };
 
-/**
- * Creates three machines, and starts a single head with the node n1 on the first. In `settings`, `ROOT` stands for `Machine.root`.
- * `program` is their `provision`.
- */
-export async function createMachines(
+/** Creates three machines without any files. `program` is their `provision`, and `root` replaces their temporary `Machine.root`. */
+export async function emptyMachines(
   t: TestContext,
-  settings = "nfs: { backend: none }",
   program = provisionCommand,
+  root?: string,
 ): Promise<Machines> {
   const rack = await createRack({
     networks: [{ name: "br0", address: "10.77.0.254/24" }],
@@ -61,9 +58,20 @@ export async function createMachines(
   t.after(rack.dispose);
   const directory = temporaryDirectory(t);
   const [head1, head2, witness] = Object.keys(addresses).map((name) =>
-    machineOf(rack, directory, name, program),
+    machineOf(rack, directory, name, program, root ?? join(directory, "machine")),
   );
   assert.ok(head1 && head2 && witness);
+  return { rack, head1, head2, witness };
+}
+
+/** Creates three machines, and starts a single head with the node n1 on the first. In `settings`, `ROOT` stands for `Machine.root`. */
+export async function createMachines(
+  t: TestContext,
+  settings = "nfs: { backend: none }",
+  program = provisionCommand,
+): Promise<Machines> {
+  const machines = await emptyMachines(t, program);
+  const { head1 } = machines;
   const { root } = head1;
   mkdirSync(head1.file("etc"));
   writeFileSync(
@@ -83,12 +91,12 @@ ${settings.replaceAll("ROOT", root)}
   head1.start();
   await until("the single head", () => head1.log().includes("the head serves"));
   await head1.run("add-node", "n1", "--mac", "52:54:00:00:00:01", "--ip", "10.77.0.11");
-  return { rack, head1, head2, witness };
+  return machines;
 }
 
-function machineOf(rack: Rack, directory: string, name: string, installed: string): Machine {
+function machineOf(rack: Rack, directory: string, name: string, installed: string, root: string): Machine {
   let program = installed;
-  const [root, own] = [join(directory, "machine"), join(directory, name)];
+  const own = join(directory, name);
   for (const path of [root, own]) mkdirSync(path, { recursive: true });
   const host = rack.client(name);
   // `ip netns exec` gives each command a mount namespace.

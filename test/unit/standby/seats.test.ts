@@ -85,7 +85,5 @@ test("the failure of an earlier seat does not end the attempt to give a member a
     return seats.failure;
   };
   assert.equal(await failureAfterReportOf("earlier"), undefined);
-  // Release 0.3.0 does not report its seat.
-  for (const seatId of ["0", undefined])
-    assert.match(await failureAfterReportOf(seatId), /could not get a vote: etcd died/);
+  assert.match(await failureAfterReportOf("0"), /could not get a vote: etcd died/);
 });

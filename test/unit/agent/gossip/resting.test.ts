@@ -6,7 +6,7 @@ import { measureDeath, measureTraffic } from "../../../simulate-cluster/measures
 
 const allNodes = (id: number): boolean => id > 0;
 
-/** Returns a cluster whose idle members have had time to begin resting. Members that are not idle act as those of release 0.4.0 do. */
+/** Returns a cluster whose idle members have had time to begin resting. */
 function settled(options: ClusterOptions): SimulatedCluster {
   const cluster = new SimulatedCluster(options);
   cluster.start();

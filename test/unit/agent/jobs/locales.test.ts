@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { localeDifference } from "../../../../agent/jobs/locales.ts";
-import { notCompared } from "../../../../agent/shared/path-comparison.ts";
 
 /** `onNode` returns the node's fingerprint of a path. */
 function difference(atHome: string, onNode: (path: string) => string): Promise<string | undefined> {
@@ -12,18 +11,7 @@ function difference(atHome: string, onNode: (path: string) => string): Promise<s
   });
 }
 
-const olderAgent = (directory: string) => (path: string) =>
-  path.startsWith("/proc/") ? "unknown" : path === `/usr/lib/locale/${directory}` ? "directory" : "absent";
-
-test("an older agent gets a job if it has the locale's directory, or if neither machine has the locale", async () => {
-  assert.equal(await difference("locale a", olderAgent("en_US.utf8")), undefined);
-  assert.equal(await difference("absent", olderAgent("C.utf8")), undefined);
-  assert.equal(
-    await difference("locale a", olderAgent("C.utf8")),
-    "the locale en_US.UTF-8 cannot be compared",
-  );
-});
-
-test("an agent that compares no files still gets jobs", async () => {
-  assert.equal(await difference("locale a", () => notCompared), undefined);
+test("a node gets a job only if it is known to have the same locale", async () => {
+  assert.equal(await difference("locale a", () => "locale a"), undefined);
+  assert.equal(await difference("unknown", () => "unknown"), "the locale en_US.UTF-8 cannot be compared");
 });

@@ -4,7 +4,7 @@ import type { Context } from "../../../../agent/migration/context.ts";
 import { type CpuFeatures, parseCpuFeatures } from "../../../../agent/migration/cpu-features.ts";
 import { IncomingMove } from "../../../../agent/migration/incoming.ts";
 import { loopback } from "../../../../agent/migration/loopback.ts";
-import { decodeUtf8, isTooOld, moveMessage, type Offer } from "../../../../agent/migration/protocol.ts";
+import { decodeUtf8, moveMessage, type Offer } from "../../../../agent/migration/protocol.ts";
 import { testMember } from "../../../support/cluster/peer-pair.ts";
 
 const cpu = (flags: string) =>
@@ -34,12 +34,20 @@ async function offer(
     release: () => void (slots -= 1),
     claim: () => ({ usedMiB: 0, end: () => void (slots -= 1) }),
   };
-  const job = { owner: { uid: 1000, gid: 1000, groups: [] }, detached: true, cores: 1, memoryMiB: 0 };
+  const job = {
+    owner: { uid: 1000, gid: 1000, groups: [] },
+    detached: true,
+    cores: 1,
+    memoryMiB: 0,
+    hasOwnProc: true,
+  };
   const history = { moves: 0, balancingMoves: 0, cpuSeconds: 0 };
   const usual = {
     job,
     history,
     initFile: "",
+    temporaryBytes: {},
+    processes: 8,
     needs: { cores: 1, memoryMiB: 500 },
     cpu: cpu("sse4_2 hypervisor"),
   };
@@ -94,11 +102,7 @@ test("a target declines a job unless both XSAVE sizes are equal, as CRIU require
   ]);
 });
 
-test("a target accepts the offer of a released agent, which has no XSAVE sizes", async () => {
-  assert.deepEqual(await offer({}, xsave(2696)), ["accepted", 1]);
-});
-
-test("the rejection by a released agent is recognised, so that the job is placed elsewhere", () => {
-  assert.ok(isTooOld("n003: no channels of kind migration here"));
-  assert.ok(!isTooOld("n003 is drained"));
+test("a target declines a job that has no /proc of its own", async () => {
+  const job = { owner: { uid: 1000, gid: 1000, groups: [] }, cores: 1, memoryMiB: 0 };
+  assert.deepEqual(await offer({ job }), ["the agent that has started the job is too old to move it", 0]);
 });

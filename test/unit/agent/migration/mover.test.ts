@@ -13,7 +13,7 @@ const newerCpu = { accepts: false, reason: "its CPU has an XSAVE size of 2696 by
 const full = { accepts: false, reason: "it has too little memory" };
 
 /** Returns a function that attempts one move and returns the nodes that got an offer. Node 1 is the least loaded, then node 2, and so on. */
-function drain(replies: readonly Reply[], files = [], open = []): () => Promise<number[]> {
+function drain(replies: readonly Reply[]): () => Promise<number[]> {
   const members = replies.map((_, index) => testMember(index + 1));
   const load = { state: "alive", ageMs: 0, cores: 32, speed: 100, jobsGuest: 0, servingLoad: 0 };
   const memory = { memoryTotalMiB: 65_536, memoryAvailableMiB: 60_000 };
@@ -37,8 +37,8 @@ function drain(replies: readonly Reply[], files = [], open = []): () => Promise<
       return channel;
     },
   });
-  const group = { resources: async () => ({ open, sockets: new Map() }), memoryBytes: async () => 1 };
-  const tracker = { report: async () => ({ files }), setMoving: () => undefined };
+  const group = { resources: async () => ({ open: [], sockets: new Map() }), memoryBytes: async () => 1 };
+  const tracker = { report: async () => ({ files: [] }), setMoving: () => undefined };
   const job = {
     group,
     tracker,
@@ -56,16 +56,6 @@ const upTo = (last: number): number[] => Array.from({ length: last }, (_, index)
 test("a failed target is tried again only after all others, in the order of their failures", async () => {
   const attempt = drain([fails, fails, fails]);
   for (const expected of [1, 2, 3, 1, 2, 3]) assert.deepEqual(await attempt(), [expected]);
-});
-
-test("a job with a temporary file passes over older agents, which accept it but would drop the file", async () => {
-  const file = { path: "/tmp/tmp.x", use: "created", mode: 0o100600, uid: 7, gid: 7, links: 1, bytes: 0 };
-  assert.deepEqual(await drain([fails, fails, fails], [file])(), [1, 2, 3]);
-});
-
-test("a job with a read lock passes over older agents, which would restore it without the lock", async () => {
-  const locked = { kind: "descriptor", path: "/shared/in", locks: [{ kind: "FLOCK", exclusive: false }] };
-  assert.deepEqual(await drain([fails, fails, fails], [], [locked])(), [1, 2, 3]);
 });
 
 test("a job whose restore never finishes does not hold up the node's other moves for ever", async (t) => {
@@ -91,7 +81,7 @@ test("an attempt asks at most eight nodes, apart from those whose CPU it has jus
   assert.deepEqual(await attempt(), upTo(8));
 });
 
-test("CRIU's refusal of a released agent's CPU puts that node last, and does not prevent a later pre-dump", () => {
+test("CRIU's refusal of a CPU puts that node last, and does not prevent a later pre-dump", () => {
   const history = new TargetHistory();
   history.record(1, "n001: criu restore failed: cpu: CPU xsave size mismatch (832/2440)", true);
   assert.equal(history.hasFailed, false);

@@ -42,8 +42,8 @@ test("a node rejects a job for another architecture", () => {
   };
   assert.equal(answer(1, { architecture: "amd64" }), "architecture");
   assert.equal(answer(1, { architecture: "any" }), "accepted");
-  // If the request names no architecture, the reason is "blocked".
-  assert.equal(answer(1), "blocked");
+  // If the request names no architecture, the job needs that of the requester.
+  assert.equal(answer(1), "architecture");
   assert.equal(answer(3), "accepted");
 });
 

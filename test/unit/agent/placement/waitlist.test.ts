@@ -95,7 +95,7 @@ test("a job that waits for memory lets a smaller one from another machine pass",
   assert.deepEqual(started, ["first", "small"]);
 });
 
-test("a request without a turn, as from mpmake or an older agent, does not wait behind others", async () => {
+test("a request without a turn, as from mpmake, does not wait behind others", async () => {
   const { rack, submit, endOne } = await scene();
   await submit(2, "waiting");
   rack.unreachable.add(2);

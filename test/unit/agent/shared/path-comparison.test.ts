@@ -20,7 +20,7 @@ const otherUser = { uid: 54_321, gid: 54_321, groups: [] };
  * Two machines that share `shared`. The home node's local files are in `home`, and the other node finds the same paths
  * in `node`, because its requests are rewritten.
  */
-function machines(t: TestContext, { old = false, sharesDirectory = true } = {}) {
+function machines(t: TestContext, { sharesDirectory = true } = {}) {
   const root = realpathSync(mkdtempSync(join(tmpdir(), "provision-compare-")));
   t.after(() => rmSync(root, { recursive: true }));
   chmodSync(root, 0o755);
@@ -38,7 +38,7 @@ function machines(t: TestContext, { old = false, sharesDirectory = true } = {}) 
     });
   const { first, second } = peerPair(testMember(1), testMember(2));
   const ofNode = directories(second, sharesDirectory);
-  if (!old) void new PathComparison({ peers: second, shared: ofNode, nowMs: () => clock.ms });
+  void new PathComparison({ peers: second, shared: ofNode, nowMs: () => clock.ms });
   const peers: Peers = {
     handle: first.handle,
     open: async (id, kind, hello) => {
@@ -187,12 +187,6 @@ test("requests that arrive together look up a system file once on each machine",
   const results = await Promise.all(Array.from({ length: 20 }, () => differing(["/usr/no-such-header.h"])));
   assert.deepEqual(results.flat(), []);
   assert.equal(mock.calls.filter((call) => call.arguments[0] === "/usr/no-such-header.h").length, 2);
-});
-
-test("with an agent of an older release, only the shared mounts are compared", async (t) => {
-  const { sh, differing } = machines(t, { old: true, sharesDirectory: false });
-  sh(": >only-here", "home");
-  assert.deepEqual(await differing(["home/only-here", "shared/file"]), ["shared/file"]);
 });
 
 test("a dead mount fails its own operations and delays no others for long", async (t) => {

@@ -7,8 +7,8 @@ import { PathComparison } from "../../../../agent/shared/path-comparison.ts";
 import { SharedDirectories } from "../../../../agent/shared/shared-directories.ts";
 import { peerPair, testMember } from "../../../support/cluster/peer-pair.ts";
 
-/** n001 submits jobs. Each other node has the listed NFS mounts, or an agent that predates mount tables. */
-function cluster(others: (string[] | "old agent")[]) {
+/** n001 submits jobs. Each other node has the listed NFS mounts, or refuses the request for them. */
+function cluster(others: (string[] | "refuses")[]) {
   const clock = { ms: 0 };
   const directoriesOf = (peers: Peers, mounts: readonly string[]): SharedDirectories =>
     new SharedDirectories({
@@ -22,7 +22,7 @@ function cluster(others: (string[] | "old agent")[]) {
   const members = [1, ...others.map((_, index) => index + 2)].map((id) => testMember(id));
   const links = others.map((mounts, index) => {
     const { first, second } = peerPair(testMember(1), testMember(index + 2));
-    if (mounts !== "old agent") directoriesOf(second, mounts);
+    if (mounts !== "refuses") directoriesOf(second, mounts);
     return first;
   });
   const peers: Peers = {
@@ -77,9 +77,9 @@ test("a job stays at home until another node has mounted its directory", async (
   assert.equal(await nodeFor("/home/ada"), "n002");
 });
 
-test("an agent without mount tables gets jobs in /shared only", async () => {
-  const { nodeFor } = cluster(["old agent"]);
-  assert.deepEqual([await nodeFor("/shared/a"), await nodeFor("/home/ada")], ["n002", "home"]);
+test("a node whose mounts are unknown gets no job", async () => {
+  const { nodeFor } = cluster(["refuses"]);
+  assert.deepEqual([await nodeFor("/shared/a"), await nodeFor("/home/ada")], ["home", "home"]);
 });
 
 test("among the nodes that the user selects, those with the directory come first", async () => {

@@ -217,7 +217,6 @@ describe("files of a node", () => {
       textOf(inputOf(), `${units}/slurmd.service.d/provision-ready.conf`),
       /^Wants=provision-ready.service\nAfter=provision-ready.service$/m,
     );
-    // The agent of a node that runs since an earlier release would never end the wait.
     const gate = overlayFiles(templates, inputOf()).filter(({ path }) => path.includes("provision-ready"));
     assert.deepEqual(
       gate.map(({ live }) => live),
