@@ -74,7 +74,7 @@ export function startSharingNode(root: string, overlay: Uint8Array): RunningNode
   const members = new Members();
   let tls: TlsState | undefined;
   let isBusy = false;
-  const announced = async (_secret: string, wanted: string | undefined): Promise<void> => {
+  const announced = async (wanted: string | undefined): Promise<void> => {
     if (members.own === undefined || wanted === undefined || wanted === version || isBusy) return;
     const access = { url, authority, certificate: members.own.certificate, key: members.own.key };
     const request = { have: files.map(({ digest }) => digest), zstd: true };

@@ -3,27 +3,27 @@ import type { Head } from "./head.ts";
 import type { Bench, Measurements } from "./measuring.ts";
 import { ours } from "./report.ts";
 
-const machines = 1000;
-
 /** The goal for the CPU time of a machine's boot, the bytes of its files left out, in milliseconds. */
 const wantedMs = 25;
 
-type Storm = { firmware: string; files: boolean };
+type Storm = { machines: number; firmware: string; files: boolean };
 
 /**
  * Whole boots, packet by packet, from the first DISCOVER to the agent that is up: `provision simulate`, the firmware's own
  * pauses left out and nobody waiting for a turn, so that all of them come at once.
  */
 export async function simulatedStorms(
-  { workplace, quick }: Bench,
+  { workplace, quick, machines = 1000, rounds = quick ? 1 : 3 }: Bench,
   { head }: { head: Head },
   measurements: Measurements,
 ): Promise<void> {
   const mixed = "bios,uefi,http";
   const storms: Storm[] = quick
-    ? [{ firmware: mixed, files: false }]
-    : [...mixed.split(",").map((firmware) => ({ firmware, files: false })), { firmware: mixed, files: true }];
-  const rounds = quick ? 1 : 3;
+    ? [{ machines, firmware: mixed, files: false }]
+    : [
+        ...mixed.split(",").map((firmware) => ({ machines, firmware, files: false })),
+        { machines, firmware: mixed, files: true },
+      ];
   for (let round = 1; round <= rounds; round += 1) {
     for (const storm of storms) {
       workplace.say(`storm, ${machines} simulated machines (${storm.firmware}), round ${round} of ${rounds}`);
@@ -37,6 +37,7 @@ export async function simulatedStorms(
 }
 
 async function simulate(head: Head, storm: Storm, measurements: Measurements): Promise<void> {
+  const { machines } = storm;
   const words = ["--nodes", String(machines), "--firmware", storm.firmware, "--pace", "0", "--json"];
   // These dummy files are as large as those of the other storms.
   words.push("--file-size", "4M");
@@ -56,6 +57,6 @@ async function simulate(head: Head, storm: Storm, measurements: Measurements): P
   measurements.add(`${name}, power on to up, p99`, ours, "s", report.total.p99Ms / 1000);
 }
 
-function nameOf({ firmware, files }: Storm): string {
+function nameOf({ machines, firmware, files }: Storm): string {
   return `${machines.toLocaleString("en")} simulated machines, ${firmware}${files ? "" : ", without files' bytes"}`;
 }
