@@ -1,6 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { LRUCache } from "lru-cache";
 import { loaderImage, type LoaderPlace, placesOfLoader, shim } from "../../state/model/arch.ts";
 import type { BootProblem } from "../../state/model/explanation.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
@@ -14,7 +15,7 @@ const mostPairs = 1000;
 
 /** Chooses the shim that trusts an image's kernel, and the GRUB beside it. It reads each pair of files only once. */
 export class SignedLoaders {
-  readonly #trusted = new Map<string, boolean>();
+  readonly #trusted = new LRUCache<string, boolean>({ max: mostPairs });
 
   /** Returns the places of shim or its GRUB, in search order. `directories[0]` is the administrator's, and always comes first. */
   placesOf(name: string, directories: readonly string[], image: ImageVersion): LoaderPlace[] {
@@ -48,7 +49,6 @@ export class SignedLoaders {
     const times = orUndefined(() => [shimPath, kernel].map((path) => statSync(path).ctimeMs));
     if (times === undefined) return false;
     const key = JSON.stringify([shimPath, kernel, times]);
-    if (this.#trusted.size >= mostPairs) this.#trusted.clear();
     const isTrusted = this.#trusted.get(key) ?? hasCertificateFor(shimPath, kernel);
     this.#trusted.set(key, isTrusted);
     return isTrusted;

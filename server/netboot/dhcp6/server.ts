@@ -1,4 +1,5 @@
 import type dgram from "node:dgram";
+import { LRUCache } from "lru-cache";
 import type { Clock, ClockStep } from "../../base/lib/clock.ts";
 import { DecodeError, messageOf } from "../../base/lib/errors.ts";
 import type { Ipv6, Ipv6Prefix } from "../../base/lib/ipv6.ts";
@@ -69,7 +70,7 @@ class Server {
   readonly #sightings = new UuidSightings();
   #view: View6 | undefined;
   readonly #counts = new Map<string, number>();
-  readonly #declinedUntilMs = new Map<Ipv6, number>();
+  readonly #declinedUntilMs = new LRUCache<Ipv6, number>({ max: declinedLimit });
   #socket: dgram.Socket | undefined;
   #router: Icmpv6Socket | undefined;
 
@@ -79,7 +80,8 @@ class Server {
 
   onClockStep(step: ClockStep): void {
     this.#sightings.onClockStep(step);
-    for (const [ip, untilMs] of this.#declinedUntilMs) this.#declinedUntilMs.set(ip, untilMs + step.byMs);
+    for (const [ip, untilMs] of [...this.#declinedUntilMs.rentries()] as [Ipv6, number][])
+      this.#declinedUntilMs.set(ip, untilMs + step.byMs);
   }
 
   async start(): Promise<void> {
@@ -91,7 +93,7 @@ class Server {
         site: { ...site, duid: linkLayerDuid(macToBytes(mac)) },
         directory,
         sightings: this.#sightings,
-        isDeclined: (ip, nowMs) => (this.#declinedUntilMs.get(ip) ?? 0) > nowMs,
+        isDeclined: (ip, nowMs) => (this.#declinedUntilMs.peek(ip) ?? 0) > nowMs,
       };
       const socket = await deviceUdpSocket({ device, address: "::" as Ipv6, port: serverPort });
       this.#socket = socket;
@@ -166,7 +168,7 @@ class Server {
       this.#note(request, decision, nowMs);
       for (const event of decision.events) record(event);
       if (decision.kind === "ignore") return this.#count(`dropped.${decision.reason}`);
-      for (const ip of decision.declined) this.#decline(ip, nowMs);
+      for (const ip of decision.declined) this.#declinedUntilMs.set(ip, nowMs + quarantineMs);
       const relayed = request.relays.length > 0;
       this.#send(
         encode6(throughRelays(decision.message, request.relays)),
@@ -195,14 +197,6 @@ class Server {
         ? { address: undefined, ...silence(decision.reason) }
         : ({ address: decision.address, outcome: "answered", detail: decision.message.type } as const);
     this.#options.note?.({ ...contact, ...result }, request);
-  }
-
-  #decline(ip: Ipv6, nowMs: number): void {
-    this.#declinedUntilMs.delete(ip);
-    this.#declinedUntilMs.set(ip, nowMs + quarantineMs);
-    const [oldest] = this.#declinedUntilMs.keys();
-    if (this.#declinedUntilMs.size > declinedLimit && oldest !== undefined)
-      this.#declinedUntilMs.delete(oldest);
   }
 
   #send(bytes: Uint8Array, port: number, to: string): void {

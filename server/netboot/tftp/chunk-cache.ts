@@ -1,3 +1,4 @@
+import { LRUCache } from "lru-cache";
 import { type PinnedBytes, pinned } from "../../base/net/libc.ts";
 import type { ServedFile } from "./served-file.ts";
 
@@ -14,7 +15,7 @@ export type ChunkCacheOptions = {
  */
 export const chunkStepBytes = 64 * 1024;
 
-type Kept = { bytes: PinnedBytes | Promise<PinnedBytes>; length: number };
+type Kept = { bytes: PinnedBytes | Promise<PinnedBytes> };
 
 /**
  * Caches files in chunks, so that concurrent clients share one disk read and one copy in memory. Only files with a
@@ -22,18 +23,17 @@ type Kept = { bytes: PinnedBytes | Promise<PinnedBytes>; length: number };
  */
 export class ChunkCache {
   readonly #options: ChunkCacheOptions;
-  /** The cached chunks, least recently used first. */
-  readonly #kept = new Map<string, Kept>();
-  #keptBytes = 0;
+  readonly #kept: LRUCache<string, Kept>;
   #hits = 0;
   #misses = 0;
 
   constructor(options: ChunkCacheOptions) {
     this.#options = options;
+    this.#kept = new LRUCache({ maxSize: Math.max(1, options.limitBytes) });
   }
 
   get keptBytes(): number {
-    return this.#keptBytes;
+    return this.#kept.calculatedSize;
   }
 
   get hits(): number {
@@ -54,8 +54,6 @@ export class ChunkCache {
       return this.#keep(key, file, index);
     }
     this.#hits += 1;
-    this.#kept.delete(key);
-    this.#kept.set(key, known);
     // If the chunk is still being read, that read uses another transfer's file handle. If that read fails, read the
     // chunk again through this transfer's handle.
     return known.bytes instanceof Promise ? this.#orOwn(known.bytes, file, index) : known.bytes;
@@ -71,10 +69,8 @@ export class ChunkCache {
 
   #keep(key: string, file: ServedFile, index: number): PinnedBytes | Promise<PinnedBytes> {
     const bytes = this.#read(file, index);
-    const kept: Kept = { bytes, length: this.#lengthOf(file, index) };
-    this.#kept.set(key, kept);
-    this.#keptBytes += kept.length;
-    this.#makeRoom();
+    const kept: Kept = { bytes };
+    this.#kept.set(key, kept, { size: Math.max(1, this.#lengthOf(file, index)) });
     if (bytes instanceof Promise) void this.#settle(key, kept, bytes);
     return bytes;
   }
@@ -83,21 +79,9 @@ export class ChunkCache {
     try {
       kept.bytes = await reading;
     } catch {
-      this.#forget(key, kept); // the caller gets the error too, and the next request reads the chunk again
+      // The caller gets the error too, and the next request reads the chunk again.
+      if (this.#kept.peek(key) === kept) this.#kept.delete(key);
     }
-  }
-
-  #makeRoom(): void {
-    for (const [key, kept] of this.#kept) {
-      if (this.#keptBytes <= this.#options.limitBytes) return;
-      this.#forget(key, kept);
-    }
-  }
-
-  #forget(key: string, kept: Kept): void {
-    if (this.#kept.get(key) !== kept) return;
-    this.#kept.delete(key);
-    this.#keptBytes -= kept.length;
   }
 
   #lengthOf(file: ServedFile, index: number): number {

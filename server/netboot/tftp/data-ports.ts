@@ -1,3 +1,4 @@
+import { LRUCache } from "lru-cache";
 import type { Ip } from "../../base/lib/ipv6.ts";
 import type { AddressNumbers } from "../../base/net/address-numbers.ts";
 import type { DatagramHandlers, DatagramPort, OpenDatagramPort } from "../../base/net/datagram-port.ts";
@@ -24,7 +25,7 @@ export type DataPort = { index: number; port: DatagramPort };
  */
 export class DataPorts {
   readonly #ports: DatagramPort[] = [];
-  readonly #lastOf = new Map<number, number>();
+  readonly #lastOf = new LRUCache<number, number>({ max: rememberedClients });
   #next = 0;
 
   /** Opens the shared data ports. `handlersOf` creates the handlers for each port. */
@@ -50,9 +51,7 @@ export class DataPorts {
     let index = this.#next % this.#ports.length;
     if (index === last) index = (index + 1) % this.#ports.length;
     this.#next = index + 1;
-    this.#lastOf.delete(address);
     this.#lastOf.set(address, index);
-    if (this.#lastOf.size > rememberedClients) this.#forgetOldest();
     const port = this.#ports[index];
     if (port === undefined) throw new Error("no port is open");
     return { index, port };
@@ -61,13 +60,6 @@ export class DataPorts {
   close(): void {
     for (const port of this.#ports) port.close();
     this.#ports.length = 0;
-  }
-
-  #forgetOldest(): void {
-    for (const address of this.#lastOf.keys()) {
-      this.#lastOf.delete(address);
-      return;
-    }
   }
 }
 

@@ -1,3 +1,4 @@
+import { LRUCache } from "lru-cache";
 import type { ClockStep } from "../../base/lib/clock.ts";
 import { type Ipv4, isIpv4, subnetContains } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
@@ -12,7 +13,7 @@ const mostBmcs = 10_000;
 
 /** Remembers the BMCs that have requested an address since the head started, including those that got none. */
 export class UnknownBmcs {
-  readonly #byMac = new Map<Mac, DiscoveredBmcResponse>();
+  readonly #byMac = new LRUCache<Mac, DiscoveredBmcResponse>({ max: mostBmcs });
   /** Only the BMCs of nodes can be in this set, so it needs no limit. */
   readonly #withoutAddress = new Set<Mac>();
 
@@ -26,8 +27,7 @@ export class UnknownBmcs {
     if (detail === addressInUse) this.#withoutAddress.add(mac);
     else if (outcome === "answered") this.#withoutAddress.delete(mac);
     const ip: Ipv4 | undefined = isIpv4(address) ? address : undefined;
-    const before = this.#byMac.get(mac);
-    this.#byMac.delete(mac);
+    const before = this.#byMac.peek(mac);
     this.#byMac.set(mac, {
       ...(before?.network === network ? before : {}),
       mac,
@@ -36,8 +36,6 @@ export class UnknownBmcs {
       ...(ip === undefined ? {} : { ip }),
       ...(vendorClass === undefined ? {} : { vendorClass }),
     });
-    const [oldest] = this.#byMac.keys();
-    if (oldest !== undefined && this.#byMac.size > mostBmcs) this.#byMac.delete(oldest);
   }
 
   /** Returns true if a BMC has got no address because another device has its reserved one. */
@@ -47,7 +45,7 @@ export class UnknownBmcs {
 
   /** Returns when a client last sent a request on the management network, also if it is the BMC of a node. */
   lastSeenOnManagement(mac: Mac): number | undefined {
-    const bmc = this.#byMac.get(mac);
+    const bmc = this.#byMac.peek(mac);
     return bmc?.network === "management" ? bmc.lastSeenMs : undefined;
   }
 

@@ -1,3 +1,4 @@
+import { LRUCache } from "lru-cache";
 import type { Clock } from "../../base/lib/clock.ts";
 import { isIpv4 } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
@@ -29,7 +30,9 @@ const mostReports = 10_000;
 /** The serial numbers of unknown machines. They are not stored, because a waiting loader repeats its report. */
 export class SerialReports {
   readonly #deps: Deps;
-  readonly #byMac = new Map<Mac, Omit<SerialReport, "isWaiting"> & { atMs: number }>();
+  readonly #byMac = new LRUCache<Mac, Omit<SerialReport, "isWaiting"> & { atMs: number }>({
+    max: mostReports,
+  });
   #hasListed = false;
 
   constructor(deps: Deps) {
@@ -45,21 +48,18 @@ export class SerialReports {
       .trim()
       .slice(0, 80)
       .replaceAll(/[^ -~]/g, "?");
-    this.#byMac.delete(mac);
     this.#byMac.set(mac, { text, serial, error, atMs: this.#deps.clock.nowMs() });
-    const [oldest] = this.#byMac.keys();
-    if (oldest !== undefined && this.#byMac.size > mostReports) this.#byMac.delete(oldest);
     this.#hasListed ||= this.isListed(mac);
   }
 
   of(mac: Mac): SerialReport | undefined {
-    const report = this.#byMac.get(mac);
+    const report = this.#byMac.peek(mac);
     return report && { ...report, isWaiting: this.#deps.clock.nowMs() - report.atMs < waitingMs };
   }
 
   /** Returns true if the machine has reported the serial number of a node that has no MAC address yet. */
   isListed(mac: Mac): boolean {
-    const serial = this.#byMac.get(mac)?.serial;
+    const serial = this.#byMac.peek(mac)?.serial;
     return serial !== undefined && this.#deps.directory.bySerial(serial)?.macs.length === 0;
   }
 

@@ -1,4 +1,5 @@
 import { hash } from "node:crypto";
+import { LRUCache } from "lru-cache";
 import { resultDigest } from "../../../common/delta.ts";
 import { type MemberListDelta, type Membership, memberListText } from "../../../common/membership.ts";
 import { gossipKeysVersion } from "../../../common/secrets.ts";
@@ -26,7 +27,7 @@ export class MemberList {
   readonly #history = new DeltaCache(historyBytes);
   #snapshot: (Snapshot & { version: string }) | undefined;
   /** The latest snapshots, by version. */
-  readonly #recent = new Map<string, Pick<Snapshot, "digest" | "keys">>();
+  readonly #recent = new LRUCache<string, Pick<Snapshot, "digest" | "keys">>({ max: maxRecentVersions });
   readonly #current = reconcile({
     inputs: (version: string, _nowMs: number) => [version, this.#registry.bootsRevision()],
     run: (_version, nowMs) => this.#registry.membership(nowMs),
@@ -71,7 +72,7 @@ export class MemberList {
    * needs that, because a heartbeat proves only the digest of a credential, which every backup has.
    */
   async deltaFrom(version: string, nowMs: number): Promise<Buffer | undefined> {
-    const have = this.#recent.get(version);
+    const have = this.#recent.peek(version);
     if (have === undefined) return undefined;
     const { snapshot, boots } = this.#withLaterBoots(await this.#membership(nowMs));
     if (boots.length > 0 || have.keys !== snapshot.keys) return undefined;
@@ -100,10 +101,7 @@ export class MemberList {
       const digest = resultDigest(hash("sha256", text, "buffer"));
       const keys = gossipKeysVersion(membership.keys);
       this.#snapshot = { version, digest, keys, text, boots: members.map(({ boot }) => boot) };
-      this.#recent.delete(version);
       this.#recent.set(version, { digest, keys });
-      const [oldest = ""] = this.#recent.keys();
-      if (this.#recent.size > maxRecentVersions) this.#recent.delete(oldest);
     }
     return this.#snapshot;
   }

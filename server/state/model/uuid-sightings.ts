@@ -1,3 +1,4 @@
+import { LRUCache } from "lru-cache";
 import type { ClockStep } from "../../base/lib/clock.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import { isSameUuid, type Uuid } from "./machine-identity.ts";
@@ -16,8 +17,8 @@ type Shown = { mac: Mac | undefined; uuid: Uuid | undefined; isOwnUuid?: boolean
 
 /** Remembers the UUIDs recently sent with each MAC address, to detect two running machines that use the same MAC. */
 export class UuidSightings {
-  /** The last two UUIDs of each MAC address, the newest first. */
-  readonly #byMac = new Map<Mac, readonly Sighting[]>();
+  /** The last two UUIDs of each MAC address, the newest first. The option `max` would allocate the whole table at once. */
+  readonly #byMac = new LRUCache<Mac, readonly Sighting[]>({ maxSize: portsKept, sizeCalculation: () => 1 });
 
   onClockStep({ move }: ClockStep): void {
     for (const sightings of this.#byMac.values()) for (const each of sightings) each.atMs = move(each.atMs);
@@ -25,21 +26,15 @@ export class UuidSightings {
 
   note({ mac, uuid, isOwnUuid }: Shown, atMs: number): void {
     if (mac === undefined || uuid === undefined || isOwnUuid === true) return;
-    const earlier = this.#byMac.get(mac)?.find((sighting) => !isSameUuid(sighting.uuid, uuid));
-    this.#byMac.delete(mac);
+    const earlier = this.#byMac.peek(mac)?.find((sighting) => !isSameUuid(sighting.uuid, uuid));
     this.#byMac.set(mac, [{ uuid, atMs }, ...(earlier === undefined ? [] : [earlier])]);
-    if (this.#byMac.size <= portsKept) return;
-    for (const oldest of this.#byMac.keys()) {
-      this.#byMac.delete(oldest);
-      break;
-    }
   }
 
   /** Returns the UUID of another machine that recently sent a request with the same MAC address. */
   otherOf({ mac, uuid, isOwnUuid }: Shown, nowMs: number): Uuid | undefined {
     if (mac === undefined || uuid === undefined || isOwnUuid === true) return undefined;
     return this.#byMac
-      .get(mac)
+      .peek(mac)
       ?.find((sighting) => nowMs - sighting.atMs < aliveMs && !isSameUuid(sighting.uuid, uuid))?.uuid;
   }
 }

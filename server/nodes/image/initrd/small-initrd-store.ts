@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, rm, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { LRUCache } from "lru-cache";
 import pLimit from "p-limit";
 import { formatBytes } from "../../../../common/sizes.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
@@ -41,7 +42,7 @@ export class SmallInitrdStore {
   readonly #limits: typeof smallInitrdLimits;
   readonly #elapsedMs: () => number;
   readonly #serially = pLimit(1);
-  readonly #jobs = new Map<string, Job>();
+  readonly #jobs: LRUCache<string, Job>;
   readonly #files = new Map<string, StoredFile>();
   readonly #digests = new WeakMap<BootHardware, string>();
   readonly #unpacked = new Map<string, Promise<WholeInitrd>>();
@@ -53,6 +54,7 @@ export class SmallInitrdStore {
     this.#log = log;
     this.#elapsedMs = elapsedMs;
     this.#limits = limits;
+    this.#jobs = new LRUCache({ max: limits.kinds });
   }
 
   /** Returns the small initrd if it is ready, and otherwise starts to make it. */
@@ -95,10 +97,7 @@ export class SmallInitrdStore {
         job.outcome = { atMs: this.#elapsedMs(), file };
       }),
     };
-    this.#jobs.delete(key);
     this.#jobs.set(key, job);
-    const [oldest = ""] = this.#jobs.keys();
-    if (this.#jobs.size > this.#limits.kinds) this.#jobs.delete(oldest);
     return job;
   }
 
