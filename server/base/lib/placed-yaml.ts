@@ -89,10 +89,11 @@ function lineAt(text: string, offset: number): number {
   return line;
 }
 
-/** Names what copying from a web page has left at a syntax error, because it is hard to see. */
+/** Names what an editor or copying from a web page has left at a syntax error, because it is hard to see. */
 function pasteHint(text: string, offset: number): string {
   const [line = ""] = text.slice(text.lastIndexOf("\n", offset - 1) + 1, offset + 200).split("\n", 1);
   if (line.startsWith("```")) return "; remove the Markdown code fence";
+  if (/^ *\t/.test(line)) return "; indent this line with spaces, because YAML allows no tab there";
   return line.includes("\u00A0") ? "; this line has a no-break space, which is not a space in YAML" : "";
 }
 

@@ -1,4 +1,4 @@
-import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { maxGossipSlowdown } from "../../../common/membership.ts";
 import { type ConfigValues, newHeadValues, renderConfigFile } from "../../state/config/template.ts";
@@ -112,9 +112,9 @@ export async function prepareSite(paths: LabPaths, options: HeadSettings): Promi
 /** `ip netns exec` hides the cgroup file system, which the head's agent needs. The head also runs without it. */
 const withCgroups = ["sh", "-c", 'mount -t cgroup2 none /sys/fs/cgroup; exec "$@"', "sh"];
 
-/** Returns the start of the command line of a head in its namespace. A lab of an earlier release has no /etc of its own. */
+/** Returns the start of the command line of a head in its namespace. */
 export function headPrefix({ etc }: LabPaths): string[] {
-  return [...(existsSync(etc) ? withMount(etc, "/etc") : []), ...withCgroups];
+  return [...withMount(etc, "/etc"), ...withCgroups];
 }
 
 /** Starts `provision serve` inside the namespace and waits until it serves. It outlives this process. */

@@ -143,9 +143,6 @@ async function prepareStore(
 async function forgetTpms(file: string): Promise<void> {
   const { DatabaseSync } = await import("node:sqlite");
   using database = new DatabaseSync(file);
-  // The table may be missing if the database was copied from a running head of an earlier release.
-  if (database.prepare("select 1 from sqlite_master where name = 'tpm_enrolments'").get() === undefined)
-    return;
   database.exec("delete from tpm_enrolments");
   for (const table of ["nodes", "groups"])
     database.exec(

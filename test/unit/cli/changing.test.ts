@@ -316,7 +316,7 @@ describe("errors from the head", { concurrency: 2 }, () => {
         hint: "provision help ranges",
       },
     );
-    const head = await fakeHead(context, { "GET /api/v1/nodes": refusal });
+    const head = await fakeHead(context, { "GET /api/v1/brief-nodes": refusal });
     const { status, stderr } = await provision(["list-nodes", "n[]", "--config", head.config]);
     assert.equal(
       stderr,
@@ -330,7 +330,7 @@ describe("errors from the head", { concurrency: 2 }, () => {
 
   it("a response in an unknown format is an error without a stack trace", async (context) => {
     const head = await fakeHead(context, {
-      "GET /api/v1/nodes": new Unchecked((response) => response.status(502).json({ surprise: true })),
+      "GET /api/v1/brief-nodes": new Unchecked((response) => response.status(502).json({ surprise: true })),
     });
     const { status, stderr } = await provision(["list-nodes", "--config", head.config]);
     assert.equal(stderr, 'provision: unexpected response from the head (HTTP 502): {"surprise":true}\n');
@@ -338,7 +338,7 @@ describe("errors from the head", { concurrency: 2 }, () => {
   });
 
   it("PROVISION_DEBUG=1 prints the stack trace", async (context) => {
-    const head = await fakeHead(context, { "GET /api/v1/nodes": new AppError("conflict", "refused") });
+    const head = await fakeHead(context, { "GET /api/v1/brief-nodes": new AppError("conflict", "refused") });
     const env = { PROVISION_DEBUG: "1" };
     const { stderr } = await provision(["list-nodes", "--config", head.config], env);
     assert.match(stderr, /\n {4}at .*client\.ts/);

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { commandNames, fullNames } from "../../../server/cli/command-table.ts";
 import { nounOf } from "../../../server/cli/guesses/families.ts";
+import { briefNodeResponse } from "../../../server/admin/use-cases/node-responses.ts";
 import { fakeHead, headDirectory, page } from "./fake-head.ts";
 import { provision } from "./in-process.ts";
 import { image, newNode, upNode } from "./fixtures.ts";
@@ -104,7 +105,7 @@ describe("bash completion", () => {
 
   it("gets its names from the running head", async (context) => {
     const head = await fakeHead(context, {
-      "GET /api/v1/nodes": page(upNode, newNode),
+      "GET /api/v1/brief-nodes": page(...[upNode, newNode].map(briefNodeResponse)),
       "GET /api/v1/groups": page({ name: "compute", kernelArguments: [], options: [] }),
       "GET /api/v1/images": page(image),
       "GET /api/v1/services": page(),

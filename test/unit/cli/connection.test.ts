@@ -8,6 +8,7 @@ import { DatabaseSync } from "node:sqlite";
 import { execa } from "execa";
 import { chooseConfigFile } from "../../../server/cli/config-file.ts";
 import { AppError } from "../../../server/base/lib/errors.ts";
+import { briefNodeResponse } from "../../../server/admin/use-cases/node-responses.ts";
 import { fakeHead, headDirectory, page, Stream, Unchecked } from "./fake-head.ts";
 import { provision } from "./in-process.ts";
 import { spawnProvision } from "./own-process.ts";
@@ -145,7 +146,7 @@ describe("without a running head", { concurrency: 2 }, () => {
 
 describe("a running head", { concurrency: 2 }, () => {
   it("a user without access to the socket gets advice", async (context) => {
-    const head = await fakeHead(context, { "GET /api/v1/nodes": page() });
+    const head = await fakeHead(context, { "GET /api/v1/brief-nodes": page() });
     chmodSync(head.socket, 0o000);
     const options = { confined: true };
     const { status, stderr } = await spawnProvision(["list-nodes", "--config", head.config], options);
@@ -161,7 +162,7 @@ describe("a running head", { concurrency: 2 }, () => {
       response.write("{");
       setImmediate(() => response.destroy());
     };
-    const head = await fakeHead(context, { "GET /api/v1/nodes": new Unchecked(cut) });
+    const head = await fakeHead(context, { "GET /api/v1/brief-nodes": new Unchecked(cut) });
     const { status, stderr } = await provision(["list-nodes", "--config", head.config]);
     assert.match(stderr, /^provision: lost the connection to the head.*\ntry: provision status\n$/);
     assert.equal(status, 1);
@@ -169,10 +170,10 @@ describe("a running head", { concurrency: 2 }, () => {
 
   it("a closed output pipe is not an error", async (context) => {
     const nodes = Array.from({ length: 1000 }, (_, index) => ({
-      ...upNode,
+      ...briefNodeResponse(upNode),
       name: `n${index}`,
     }));
-    const head = await fakeHead(context, { "GET /api/v1/nodes": page(...nodes) });
+    const head = await fakeHead(context, { "GET /api/v1/brief-nodes": page(...nodes) });
     const { spawn } = await import("node:child_process");
     const main = join(import.meta.dirname, "../../../server/cli/main.ts");
     const command = `set -o pipefail; "$0" "$1" list-nodes --config "$2" | head -1`;

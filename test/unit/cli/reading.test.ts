@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { briefNodeResponse } from "../../../server/admin/use-cases/node-responses.ts";
 import { fakeHead, page } from "./fake-head.ts";
 import { provision, provisionOrThrow } from "./in-process.ts";
 import { event, image, lease, newNode, render, status, upNode, why } from "./fixtures.ts";
@@ -37,6 +38,7 @@ const origins = {
 const events = [event(1, "n001", "is up"), event(2, "n001", "is up again")];
 const answers = {
   "GET /api/v1/nodes": page(...nodes.nodes),
+  "GET /api/v1/brief-nodes": page(...nodes.nodes.map(briefNodeResponse)),
   "GET /api/v1/groups": page(...groups),
   "GET /api/v1/origins": page(origins),
   "GET /api/v1/leases": page(lease),
@@ -201,9 +203,9 @@ describe("reading commands", { concurrency: 2 }, () => {
     assert.deepEqual(
       head.requests.map(({ fields }) => fields),
       [
-        { range: "n[1-2],!n2", limit: 1000 },
-        { range: "@compute", limit: 1000 },
-        { range: "n[1-2],!all!@compute", limit: 1000 },
+        { range: "n[1-2],!n2", all: true },
+        { range: "@compute", all: true },
+        { range: "n[1-2],!all!@compute", all: true },
         { range: "n1", limit: 7 },
       ],
     );
@@ -211,7 +213,7 @@ describe("reading commands", { concurrency: 2 }, () => {
 
   it("an empty list prints only a notice on standard error", async (context) => {
     const head = await fakeHead(context, {
-      "GET /api/v1/nodes": page(),
+      "GET /api/v1/brief-nodes": page(),
       "GET /api/v1/groups": page(),
       "GET /api/v1/leases": page(),
       "GET /api/v1/discovered": page(),

@@ -42,7 +42,7 @@ test("the command line starts without loading the API server, its schemas or the
     /\/server\/(?:wiring|netboot\/http|state\/model\/responses|admin\/(?:node-api|dashboard))\//,
     /\/server\/admin\/import\/(?!formats\.ts)/,
     /\/server\/admin\/api\/(?!route-key\.ts)/,
-    /\/server\/admin\/use-cases\/(?!node-responses\.ts)|\/use-cases\.ts$/,
+    /\/server\/admin\/use-cases\/|\/use-cases\.ts$/,
   ];
   assert.deepEqual(
     loaded.filter((url) => serverOnly.some((pattern) => pattern.test(url))),

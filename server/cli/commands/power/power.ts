@@ -118,7 +118,6 @@ function addChange(power: Command, action: PowerChange, context: CliContext): vo
   if (restartsMachine(action)) command.option("--force", "also restart a machine whose next boot would fail");
   act<Options>(command, text, "changes", context, async (run, range = "") => {
     const { networkBoot = false, dryRun = false, stagger, force } = run.options;
-    // An older remote head does not know this field.
     const pace = stagger === undefined ? {} : { staggerSeconds: stagger };
     const results = await run.head(async (head) =>
       askEach(run, await namesIn(head, range), (name) =>

@@ -106,6 +106,10 @@ describe("image definition", () => {
 
   it("that was pasted from a web page is refused with the cause", () => {
     assert.match(errorsOf(`\`\`\`yaml\n${good}`)[0]?.message ?? "", /code fence/);
+    assert.match(
+      errorsOf("a:\n  b: [1]\n\tc: 2\n  d: 3\n")[0]?.message ?? "",
+      /indent this line with spaces/,
+    );
     assert.match(errorsOf(good.replace(": ", ":\u00A0"))[0]?.message ?? "", /no-break space/);
   });
 
