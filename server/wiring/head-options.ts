@@ -16,6 +16,8 @@ export type HeadOptions = {
   signal: AbortSignal;
   /** An inherited listening socket for the REST API and the dashboard. */
   apiDescriptor?: number | undefined;
+  /** The systemd unit that reserves the API's port. */
+  portUnit?: string | undefined;
   restart?: Restart;
   /** These two are set for the active head of a pair. Each start of such a head is a takeover. */
   active?: ActiveHead;

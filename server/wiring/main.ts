@@ -52,6 +52,7 @@ export async function serve(
         searchPath,
         interfaceTimeoutMs,
         apiDescriptor,
+        portUnit: process.env["PROVISION_PORT_UNIT"],
         restart,
         ...roleOptions,
       });

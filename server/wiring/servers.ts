@@ -64,13 +64,13 @@ export function createServers(core: Core, link: InterfaceMonitor, options: HeadO
 function createAdminListener(
   { config, database, useCases }: Core,
   limiters: RateLimiters,
-  { log, apiDescriptor, active }: HeadOptions,
+  { log, apiDescriptor, portUnit, active }: HeadOptions,
 ): ApiListener {
   const pages = createDashboard(useCases, log, { limiters });
   const app = createNetworkApp(useCases, log, { pages, limiters });
   return createApiListener(config.api, app, log, {
     descriptor: apiDescriptor,
-    portUnit: process.env["PROVISION_PORT_UNIT"],
+    portUnit,
     // The other head's certificate may be unavailable on this machine, which must not prevent a takeover.
     mayFail: active !== undefined,
     renewals: storedFlag(database, "api-certificate-renewed-often"),

@@ -203,3 +203,23 @@ test("an output replaces no device, follows no link of another user, and keeps a
   await run(...words, at("link"));
   assert.deepEqual([lstatSync(at("target")).uid, lstatSync(at("target.~1~")).uid], [4242, 4242]);
 });
+
+test("on a terminal, lab down asks before it deletes users' files", async (t) => {
+  const paths = labPaths(`ask${process.pid}`);
+  t.after(() => removeLab(paths));
+  const down = async (answer: string, flags = ""): Promise<string> => {
+    const command = `${provisionCommand} lab down --name ${paths.name} ${flags}`;
+    const terminal = execa("script", ["-qec", command, "/dev/null"], { reject: false });
+    terminal.stdout.on(
+      "data",
+      (chunk: Buffer) => chunk.includes("[y/N]") && terminal.stdin.write(`${answer}\n`),
+    );
+    return (await terminal).stdout;
+  };
+  writeTree(paths.exported, { "home/ada/.profile": "" });
+  assert.equal((await down("n")).trim(), "lab removed");
+  writeTree(paths.exported, { "home/ada/result": "" });
+  assert.match(await down("n"), /such as \S+ada\/result[^]*cancelled/);
+  assert.ok(existsSync(join(paths.home, "ada/result")));
+  assert.match(await down("n", "--yes"), /^lab removed/);
+});

@@ -163,7 +163,7 @@ describe("NFS-Ganesha under the supervisor", timeLimit(180), () => {
     status = await head.answer<NfsStatus>();
     assert.notEqual(status.pid, before);
     assert.equal(alive(before), false);
-    assert.equal(status.unconfined, true);
+    assert.partialDeepStrictEqual(status, { unconfined: true, problems: [{ kind: "nfs-handles" }] });
     // These succeed without signing, so the refusals above are meaningful.
     assert.equal(await head.ask(`forge ${root}/secret ${directory}/input`), 0);
     assert.equal(await head.ask(`parent ${images} ${shared}`), 0);
@@ -197,6 +197,20 @@ describe("NFS-Ganesha under the supervisor", timeLimit(180), () => {
     assert.equal(alive(pid), false);
     assert.equal(await ganeshas(), "");
     assert.equal(existsSync(path.join(directory, "state/nfs/child.json")), false);
+  });
+
+  it("does not start without signatures while no node is running", async () => {
+    const stateDirectory = path.join(directory, "unsigned");
+    const programs = path.join(directory, "programs");
+    mkdirSync(programs);
+    const start = (): Promise<{ error: string }> =>
+      new Head({ stateDirectory }, [`PATH=${programs}:${process.env["PATH"]}`]).answer();
+    writeFileSync(path.join(programs, "cc"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
+    assert.match((await start()).error, /^cannot compile the library that signs/);
+    // The dynamic linker ignores the empty library that this compiler writes.
+    writeFileSync(path.join(programs, "cc"), '#!/bin/sh\nwhile [ "$1" != -o ]; do shift; done\n: >"$2"\n');
+    assert.match((await start()).error, /has not loaded the library that signs/);
+    assert.equal(await ganeshas(), "");
   });
 
   it("names the process that has its port", async () => {

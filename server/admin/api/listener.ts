@@ -83,11 +83,12 @@ export function createApiListener(
   }
 
   async function bind(): Promise<void> {
-    for (const { address: host, port } of apiPlaces(config)) {
-      // The option that admits this listener beside the reservation would also admit it beside another head.
-      if (hasTcpListener(host, port)) throw portInUse(port, ownerOfPort(port));
+    const places = apiPlaces(config);
+    // The option that admits this listener beside the reservation would also admit it beside another head.
+    const taken = places.find((place) => hasTcpListener(place.address, place.port));
+    if (taken !== undefined) throw portInUse(taken.port, ownerOfPort(taken.port));
+    for (const { address: host, port } of places)
       await listen({ host, port: address()?.port ?? port, reusePort: true });
-    }
     // The configuration may name another port than when the unit started.
     if (portUnit !== undefined) reserving = execa("systemctl", ["restart", portUnit], { reject: false });
   }

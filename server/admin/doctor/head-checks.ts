@@ -67,7 +67,7 @@ export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
     ...kernelArgumentChecks(config, "images" in facts.store ? facts.store.images : []),
     ...nfsServerChecks(config, facts),
     ...exportChecks(config),
-    ...nfsAccessChecks(config, nfsComponentOf(facts)),
+    ...nfsAccessChecks(config),
     ...portChecks(config, facts),
     ...otherServersCheck(config, facts),
     spaceCheck("image store space", config.imageStore, storeBytes, facts),

@@ -2,31 +2,18 @@ import { installHint } from "../../base/os/system-packages.ts";
 import type { ServersFound } from "../../netboot/nfs/choice.ts";
 import type { Config } from "../../state/config/config.ts";
 import { exportProblem } from "../../state/config/export-directory.ts";
-import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import { type Check, fail, ok, warn } from "../../state/model/check.ts";
 
-/** Warns if NFS gives access to more than the nodes need. `component` is the NFS server's status, if the head is running. */
-export function nfsAccessChecks({ nfs, file }: Config, component: ComponentStatus | undefined): Check[] {
-  const checks: Check[] = [];
-  if (nfs.backend !== "none" && nfs.clients === "subnet") {
-    checks.push(
-      warn(
-        "nfs clients",
-        "every host in the configured subnets can read the images and any user's files in the shared directory",
-        `set nfs.clients to nodes in ${file}, then restart the head`,
-      ),
-    );
-  }
-  if (component?.counters?.["unconfined"] === 1) {
-    checks.push(
-      warn(
-        "nfs confinement",
-        "NFS-Ganesha does not sign its file handles, so a client can reach files of the head outside the exports",
-        "shut down all nodes, then restart the head; if the warning remains, see the head's log",
-      ),
-    );
-  }
-  return checks;
+/** Warns if NFS gives access to more than the nodes need. */
+export function nfsAccessChecks({ nfs, file }: Config): Check[] {
+  if (nfs.backend === "none" || nfs.clients !== "subnet") return [];
+  return [
+    warn(
+      "nfs clients",
+      "every host in the configured subnets can read the images and any user's files in the shared directory",
+      `set nfs.clients to nodes in ${file}, then restart the head`,
+    ),
+  ];
 }
 
 /** Recommends the kernel's server to a head that uses NFS-Ganesha, if this machine could run it. */

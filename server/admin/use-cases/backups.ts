@@ -5,7 +5,7 @@ import { messageOf } from "../../base/lib/errors.ts";
 import type { BackupResponse } from "../../state/model/responses/head.ts";
 import { unlessAborted } from "../../base/os/timers.ts";
 import { collectHeadFiles } from "../../state/store/backups/collect.ts";
-import { type Omission, sitePlaces } from "../../state/store/head-files.ts";
+import { incompleteText, type Omission, sitePlaces } from "../../state/store/head-files.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
 type Deps = Pick<UseCaseDeps, "config" | "database" | "directory" | "tracker" | "slurm" | "running">;
@@ -23,7 +23,7 @@ export class BackupUseCases {
     this.#deps = deps;
   }
 
-  /** The error of the latest backup, if it failed. */
+  /** The error of the latest backup, if it failed or is incomplete. */
   get failure(): unknown {
     return this.#failure;
   }
@@ -42,7 +42,7 @@ export class BackupUseCases {
       const collected = await collectHeadFiles(config, sitePlaces(config, directory.services()));
       const files = { ...collected, omitted: [...collected.omitted, ...notDumped] };
       const file = await database.backup(systemClock.nowMs(), { kind, files });
-      if (kind !== "temporary") [this.#failure, this.#hasSucceeded] = [undefined, true];
+      if (kind !== "temporary") [this.#failure, this.#hasSucceeded] = [incompleteText(files.omitted), true];
       return { file, omitted: [...files.omitted] };
     } catch (error) {
       this.#failure = error;

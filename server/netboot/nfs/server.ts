@@ -55,6 +55,9 @@ export type NfsServer = {
   checkExports: () => Promise<readonly ({ path: string } & ProbeResult)[]>;
 };
 
+const unsignedText =
+  "NFS-Ganesha does not sign its file handles, so a client can reach files of the head outside the exports";
+
 type AccountChanges = { revision: () => number; errors: () => readonly string[] };
 
 export type NfsServerOptions = {
@@ -190,13 +193,15 @@ class Server {
     const remedy = `mount it and restart the head, or hand over to the head that has the files; to export the present directory instead, run touch ${acceptanceFile(config)} before this head next starts to serve`;
     for (const [subject, reason] of leftOut)
       problems.push({ kind: "substitute", subject, text: `not exported: ${reason}`, remedy });
+    const unconfined = running?.backend === "ganesha" && isUnconfined(status, this.exports, this.#directory);
+    if (unconfined) problems.push({ kind: "nfs-handles", subject: "", text: unsignedText });
     const message = [own ?? [], problems.map(({ text }) => text)].flat().join("; ");
     return {
       ...status,
       ...(running === undefined ? {} : { backend: running.backend }),
       ...(message !== "" && { message }),
       problems,
-      unconfined: running?.backend === "ganesha" && isUnconfined(status, this.exports, this.#directory),
+      unconfined,
       exports: this.exports.directories.map(({ path, access }) => ({ path, access })),
     };
   }
@@ -233,7 +238,7 @@ class Server {
   }
 
   async #selectBackend(wanted: BackendName | "auto", hasRootMounts: boolean): Promise<NfsBackend> {
-    const { nodes, accounts, log } = this.#options;
+    const { nodes, accounts } = this.#options;
     const { exports } = this;
     const directory = this.#directory;
     const found = await findServers(this.#searchPath, this.#run);
@@ -242,7 +247,7 @@ class Server {
     const keepsGanesha = wanted === "auto" && isGaneshaInUse && found.ganesha.program !== undefined;
     if (chooseBackend(keepsGanesha ? "ganesha" : wanted, found) !== "ganesha") return this.#kernel;
 
-    const env = await ganeshaEnvironment({ directory, exports, log }, isGaneshaInUse);
+    const env = await ganeshaEnvironment(directory, exports, isGaneshaInUse);
     return ganeshaBackend({
       program: "ganesha.nfsd",
       ...found.ganesha,
@@ -277,6 +282,15 @@ class Server {
     await this.#recorder?.apply().catch(() => undefined);
     try {
       await supervisor.apply();
+      // The dynamic linker skips a library that it cannot load.
+      if (this.status().unconfined && !this.#options.nodes.anyRunning())
+        throw new AppError(
+          "environment",
+          "NFS-Ganesha has not loaded the library that signs its file handles",
+          {
+            hint: `allow programs to run from ${this.#directory}, which a mount with noexec prevents, or use the kernel's NFS server`,
+          },
+        );
     } catch (error) {
       await supervisor.stop();
       await this.#recorder?.stop();
@@ -342,28 +356,31 @@ export function availableExports(
   };
 }
 
-/** Returns the environment that makes Ganesha sign its file handles, or an empty one if it cannot start signing now. */
+/**
+ * Returns the environment that makes Ganesha sign its file handles, or an empty one if running nodes have unsigned ones.
+ * @throws AppError if it cannot sign them, and a guessed handle could leave the exports
+ */
 async function ganeshaEnvironment(
-  { directory, exports, log }: { directory: string; exports: NfsExports; log: Log },
+  directory: string,
+  exports: NfsExports,
   isInUse: boolean,
 ): Promise<Record<string, string>> {
   if (hasHandleKey(directory)) return await prepareHandleSigning(directory, exports);
-  try {
-    if (!isInUse) return await prepareHandleSigning(directory, exports);
-    log.warn({}, "NFS file handles stay unsigned until the head starts while no node is running");
-  } catch (error) {
-    log.warn({ error: messageOf(error) }, "NFS file handles are not signed");
-  }
-  return {};
+  if (isInUse) return {};
+  return await prepareHandleSigning(directory, exports).catch((error: unknown) => {
+    if (needsSignatures(exports)) throw error;
+    return {};
+  });
 }
 
-function isUnconfined(
-  { state, pid }: SupervisorStatus,
-  { directories }: NfsExports,
-  directory: string,
-): boolean {
-  if (state !== "running" || pid === undefined || signsHandles(pid, directory)) return false;
+function needsSignatures({ directories }: NfsExports): boolean {
   return directories.some((each) => !isOwnFileSystem(each.path));
+}
+
+function isUnconfined({ state, pid }: SupervisorStatus, exports: NfsExports, directory: string): boolean {
+  return (
+    state === "running" && pid !== undefined && !signsHandles(pid, directory) && needsSignatures(exports)
+  );
 }
 
 function notStarted(wanted: Config["nfs"]["backend"]): SupervisorStatus {

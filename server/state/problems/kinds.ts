@@ -216,7 +216,7 @@ export const headKinds = {
     check: "private files",
   },
   backup: {
-    meaning: "The last backup has failed",
+    meaning: "The last backup has failed, or lacks files because of a limit or an error",
     remedy: "fix the cause, then run provision backup",
     level: "fail",
   },
@@ -247,6 +247,12 @@ export const headKinds = {
     meaning: "The NFS server runs, but lacks an export or the protection of its clients",
     remedy: "provision doctor",
     level: "notice",
+  },
+  "nfs-handles": {
+    meaning: "NFS-Ganesha keeps unsigned file handles for running nodes, so a client can leave the exports",
+    remedy: "shut down all nodes, then restart the head",
+    level: "notice",
+    check: "nfs confinement",
   },
   substitute: {
     meaning:

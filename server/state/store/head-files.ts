@@ -299,7 +299,12 @@ export type HeadPaths = {
 };
 
 /** Something that the head needs and a backup does not contain. */
-export type Omission = { path: string; reason: string };
+export type Omission = {
+  path: string;
+  reason: string;
+  /** Set if the backup should contain it, but has reached a limit or cannot read it. */
+  failed?: boolean;
+};
 
 /** The locations outside the state directory that a backup copies. All are needed. */
 export type SitePlaces = { configDirectory: string; templates: string | undefined; tlsFiles: string[] };
@@ -363,4 +368,12 @@ export function pathsOf(
   return list(directory)
     .map((name) => join(directory, name))
     .filter((path) => stateFileAt(stateDirectory, path) === entry);
+}
+
+/** Describes what a backup should contain and lacks. Returns undefined if it is complete. */
+export function incompleteText(omitted: readonly Omission[]): string | undefined {
+  const [first, ...more] = omitted.filter(({ failed }) => failed);
+  return (
+    first && `it lacks ${first.path} (${first.reason})${more.length === 0 ? "" : ` and ${more.length} more`}`
+  );
 }

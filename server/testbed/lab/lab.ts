@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync } from "node:fs";
+import { existsSync, globSync, mkdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError, errnoOf, messageOf } from "../../base/lib/errors.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
@@ -110,6 +110,12 @@ export async function labUp(options: LabUpOptions, context: LabContext): Promise
 export async function labStatus(name: string, connect: ConnectHead): Promise<LabStatus> {
   const paths = labPaths(name);
   return readStatus(paths, openState(paths), connect);
+}
+
+/** Returns a file in the nodes' /shared or /home. The hidden files of a home directory do not count, because the lab creates some. */
+export function usersFile(name: string): string | undefined {
+  const { shared, home } = labPaths(name);
+  return globSync([`${shared}/{*,.*}`, `${home}/*/*`])[0];
 }
 
 export async function labDown(name: string): Promise<LabRemoval> {

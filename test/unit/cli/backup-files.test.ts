@@ -113,6 +113,11 @@ test("links are followed, and loops, dangling links, special files and large fil
   execFileSync("mkfifo", [at("pipe")]);
   truncateSync(put(at("large"), ""), limits.backupFileBytes + 1);
   appendFileSync(head.config, `templates: ${at("templates")}\n`);
+  assert.match(
+    await head.failure("backup"),
+    /the backup is incomplete: it lacks \S+large \(the file exceeds the limit of 16 MiB\)$/m,
+  );
+  rmSync(at("large"));
   const { file, omitted } = await backUp();
   assert.deepEqual(Object.fromEntries(omitted.slice(2).map(({ path, reason }) => [path, reason])), {
     [at("templates/etc/up")]: "a link to a directory that contains it",
@@ -120,7 +125,6 @@ test("links are followed, and loops, dangling links, special files and large fil
     [at("dangling")]: "a link whose target does not exist",
     [at("loop")]: "a loop of links",
     [at("pipe")]: "not a regular file",
-    [at("large")]: "the file exceeds the limit of 16 MiB",
   });
   for (const directory of [head.directory, other]) rmSync(directory, { recursive: true });
   await head.run("restore", file);
@@ -143,8 +147,12 @@ test("files beyond the limits on size and number are named, and the head's own f
   const { files, omitted } = await collectHeadFiles(config, sitePlaces(config, []));
   assert.ok(files.some(({ name }) => name === "slurm.conf"));
   assert.deepEqual(omitted.slice(2), [
-    { path: at("a/7"), reason: "the size of all files exceeds the limit of 128 MiB" },
-    { path: head.directory, reason: "some or all of it: the backup exceeds the limit of 20 files" },
+    { path: at("a/7"), reason: "the size of all files exceeds the limit of 128 MiB", failed: true },
+    {
+      path: head.directory,
+      reason: "some or all of it: the backup exceeds the limit of 20 files",
+      failed: true,
+    },
   ]);
 });
 
@@ -193,10 +201,11 @@ test("a mount that hangs ends the reading of files, and is not read again until 
   assert.deepEqual(first.omitted.at(-1), {
     path: head.directory,
     reason: `some or all of it: the backup exceeds the limit of 2 seconds while reading ${config.imageStore}`,
+    failed: true,
   });
   assert.deepEqual(
     second.omitted.find(({ path }) => path === head.config),
-    { path: head.config, reason: `an earlier backup still waits for ${config.imageStore}` },
+    { path: head.config, reason: `an earlier backup still waits for ${config.imageStore}`, failed: true },
   );
   assert.deepEqual([second.files, waiting], [[], 1]);
   mount.resolve();

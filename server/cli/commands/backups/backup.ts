@@ -8,7 +8,7 @@ import type { BackupResponse } from "../../../state/model/responses/head.ts";
 import { replaceWithAsync } from "../../../base/os/files.ts";
 import { nextBackupName } from "../../../state/store/backups/directory.ts";
 import { draftOf, removeAbandonedDrafts, removeTemporary } from "../../../state/store/backups/leftovers.ts";
-import { siteFileNames } from "../../../state/store/head-files.ts";
+import { incompleteText, siteFileNames } from "../../../state/store/head-files.ts";
 import { backupDirectory } from "../../../state/store/state-files.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { isOneOfTwo } from "../../head.ts";
@@ -20,7 +20,7 @@ import { omissionLines } from "./omissions.ts";
 
 const text: CommandText = {
   summary: "back up the database and the configuration",
-  description: `Writes one verified file with the database (inventory, history, boot events and private keys), the configuration directory, your templates, the TLS certificates of the API and of HTTP services, and the other files that a new head needs. Links are followed. It works whether or not the head is running, and a backup to another disk works while the state disk is full. The command lists what is not included, such as the images and the shared directory.
+  description: `Writes one verified file with the database (inventory, history, boot events and private keys), the configuration directory, your templates, the TLS certificates of the API and of HTTP services, and the other files that a new head needs. Links are followed. It works whether or not the head is running, and a backup to another disk works while the state disk is full. The command lists what is not included, such as the images and the shared directory. If it leaves out a file because of a limit or an error, it writes the rest and exits with 1.
 
 Without a destination, the backup goes to the directory "backups" in the state directory, which retains the newest 14 manual and 14 automatic backups. The destination can be a file or a directory; no backup is ever deleted there. Only the owner can read the backup. Keep a copy on another machine.`,
   examples: [
@@ -49,11 +49,17 @@ export function addBackup(program: Command, context: CliContext): void {
       target === undefined
         ? await run.head((head) => head.call("POST /api/v1/backups"))
         : await backUpTo(run, target);
-    if (json) return run.json({ file, dryRun, omitted });
-    const detail =
-      target === undefined ? await activeHeadNote(run) : ` (${formatBytes(statSync(file).size)})`;
-    run.terminal.out(`backed up to ${file}${detail}`);
-    for (const line of omissionLines(omitted)) run.terminal.out(line);
+    if (json) run.json({ file, dryRun, omitted });
+    else {
+      const detail =
+        target === undefined ? await activeHeadNote(run) : ` (${formatBytes(statSync(file).size)})`;
+      run.terminal.out([`backed up to ${file}${detail}`, ...omissionLines(omitted)].join("\n"));
+    }
+    const incomplete = incompleteText(omitted);
+    if (incomplete !== undefined)
+      throw new AppError("environment", `the backup is incomplete: ${incomplete}`, {
+        hint: "make it readable, or move it out of the head's directories if the head does not need it",
+      });
   });
 }
 

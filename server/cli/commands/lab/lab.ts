@@ -4,6 +4,8 @@ import type { Command } from "commander";
 import { platformOf, type WantedPlatforms } from "../../../testbed/lab/firmware.ts";
 import { maxMachines } from "../../../testbed/lab/addresses.ts";
 import type { LabUpOptions } from "../../../testbed/lab/lab.ts";
+import { escapeControls } from "../../../../common/escape-controls.ts";
+import { ask } from "../../prompt.ts";
 import { usageError } from "../../output/errors.ts";
 import { type CommandText, define, wholeNumber } from "../../define.ts";
 import {
@@ -275,7 +277,7 @@ function addStatus(lab: Command, cli: CliContext): void {
 
 const downText: CommandText = {
   summary: "stop the lab and remove it completely",
-  description: `Stops the lab's machines and head, and removes its network namespace, interfaces and files, including the nodes' /home and /shared. Also cleans up after a crash. Does nothing if the lab does not exist. Images are kept.
+  description: `Stops the lab's machines and head, and removes its network namespace, interfaces and files, including the nodes' /home and /shared. On a terminal, it asks first if those hold files. Also cleans up after a crash. Does nothing if the lab does not exist. Images are kept.
 
 It never enters a mount or follows a link. If a mount is in the way, the command names it and exits with 1.`,
   examples: [
@@ -285,9 +287,17 @@ It never enters a mount or follows a link. If a mount is in the way, the command
 };
 
 function addDown(lab: Command, cli: CliContext): void {
-  const command = define(lab, "down", downText);
-  actOnLab(command, downText, "other", cli, async (run) => {
-    const { labDown } = await import("../../../testbed/lab/lab.ts");
+  const command = define(lab, "down", downText).option(
+    "-y, --yes",
+    "do not ask before deleting the users' files",
+  );
+  actOnLab<{ yes?: boolean }>(command, downText, "other", cli, async (run) => {
+    const { labDown, usersFile } = await import("../../../testbed/lab/lab.ts");
+    const file =
+      run.terminal.interactive && run.options.yes !== true ? usersFile(run.options.name) : undefined;
+    const question = `This deletes all files in the nodes' /home and /shared, such as ${escapeControls(file ?? "")}. Continue? [y/N] `;
+    if (file !== undefined && !(await ask(question, run.context.interrupt())))
+      throw usageError("", "cancelled; nothing was changed");
     const { wasFound, foreign } = await labDown(run.options.name);
     run.terminal.out(wasFound ? "lab removed" : "no lab to remove");
     for (const path of foreign) run.terminal.out(`kept ${path}, which the lab did not create`);

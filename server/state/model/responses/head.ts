@@ -112,7 +112,15 @@ export type SnapshotResponse = z.output<typeof snapshotSchema>;
 
 export const backupSchema = snapshotSchema.extend({
   omitted: z
-    .array(z.strictObject({ path: text, reason: text }))
+    .array(
+      z.strictObject({
+        path: text,
+        reason: text,
+        failed: optionalFlag.describe(
+          "Set if the backup should contain it, but has reached a limit or cannot read it.",
+        ),
+      }),
+    )
     .describe("What the head needs and the backup does not contain."),
 });
 export type BackupResponse = z.output<typeof backupSchema>;

@@ -81,7 +81,7 @@ async function collect(paths: HeadPaths, places: SitePlaces): Promise<HeadFiles>
 async function runSteps(steps: readonly Step[], walk: Walk, deadline: AbortSignal): Promise<Omission[]> {
   let finished = 0;
   const omitRest = (reason: string): Omission[] =>
-    steps.slice(finished).map(({ path }) => ({ path, reason }));
+    steps.slice(finished).map(({ path }) => ({ path, reason, failed: true }));
   if (unfinished !== undefined) return omitRest(`an earlier backup still waits for ${unfinished.current}`);
   const run = async (): Promise<void> => {
     for (const { read } of steps) {
@@ -174,7 +174,7 @@ class Walk {
     }
     if (!(await this.#visit(tree, path, []))) {
       const reason = `some or all of it: the backup ${exceedsLimit(limits.backupFiles, "files")}`;
-      this.omitted.push({ path, reason });
+      this.omitted.push({ path, reason, failed: true });
     }
   }
 
@@ -189,7 +189,7 @@ class Walk {
       if (above.length > 0 && tree.wants?.(basename(path), status.isDirectory()) === false) return true;
       if (!status.isDirectory()) await this.#addFile(tree, path, status);
       else if (above.some((directory) => contains(real, directory)))
-        this.#omit(path, "a link to a directory that contains it");
+        this.#omit({ path, reason: "a link to a directory that contains it" });
       else if (above.length === 0 || !(await this.isApart(real))) {
         const names = await readdir(path);
         await this.#store(tree, path);
@@ -199,22 +199,30 @@ class Walk {
           if (!(await this.#visit(tree, join(path, name), [...above, real]))) return false;
       }
     } catch (error) {
-      this.#omit(path, await whyUnreadable(path, error));
+      this.#omit({ path, ...(await whyUnreadable(path, error)) });
     }
     return true;
   }
 
   async #addFile(tree: Tree, path: string, status: Stats): Promise<void> {
     if (this.#settled.has(path) || status.isSocket()) return;
-    if (!status.isFile()) return this.#omit(path, "not a regular file");
+    if (!status.isFile()) return this.#omit({ path, reason: "not a regular file" });
     await using handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
     // A file in /proc has the size 0, and reading it may never end.
     const isEmpty = status.size === 0;
     if (!isEmpty && isBackupHeader((await handle.read(Buffer.alloc(100), 0, 100, 0)).buffer)) return;
     if (status.size > limits.backupFileBytes)
-      return this.#omit(path, `the file ${exceedsLimit(limits.backupFileBytes, "bytes")}`);
+      return this.#omit({
+        path,
+        reason: `the file ${exceedsLimit(limits.backupFileBytes, "bytes")}`,
+        failed: true,
+      });
     if (this.#bytes + status.size > limits.backupBytes)
-      return this.#omit(path, `the size of all files ${exceedsLimit(limits.backupBytes, "bytes")}`);
+      return this.#omit({
+        path,
+        reason: `the size of all files ${exceedsLimit(limits.backupBytes, "bytes")}`,
+        failed: true,
+      });
     const content = isEmpty ? new Uint8Array() : await handle.readFile();
     this.#bytes += content.length;
     await this.#store(tree, path, content);
@@ -228,9 +236,9 @@ class Walk {
     this.files.push({ place: tree.place, name, mode, ...(content && { content }) });
   }
 
-  #omit(path: string, reason: string): void {
-    if (!this.#settled.has(path)) this.omitted.push({ path, reason });
-    this.#settled.add(path);
+  #omit(omission: Omission): void {
+    if (!this.#settled.has(omission.path)) this.omitted.push(omission);
+    this.#settled.add(omission.path);
   }
 }
 
@@ -249,12 +257,12 @@ async function modeOfCopy(path: string): Promise<number> {
   return mode & 0o1777;
 }
 
-async function whyUnreadable(path: string, error: unknown): Promise<string> {
+async function whyUnreadable(path: string, error: unknown): Promise<Omit<Omission, "path">> {
   const errno = errnoOf(error);
-  if (errno === "ELOOP") return "a loop of links";
-  if (errno !== "ENOENT") return `cannot be read (${errno ?? messageOf(error)})`;
+  if (errno === "ELOOP") return { reason: "a loop of links" };
+  if (errno !== "ENOENT") return { reason: `cannot be read (${errno ?? messageOf(error)})`, failed: true };
   return lstat(path).then(
-    () => "a link whose target does not exist",
-    () => "does not exist",
+    () => ({ reason: "a link whose target does not exist" }),
+    () => ({ reason: "does not exist" }),
   );
 }

@@ -51,11 +51,11 @@ test("with nfs.clients: subnet, the whole subnet is served, and doctor warns", (
   const config = configIn("/x", "nfs: { clients: subnet }");
   assert.deepEqual(trackClients(config, new FakeNodes())().subnets.map(formatSubnet), ["10.9.0.0/24"]);
   assert.deepEqual(
-    nfsAccessChecks(config, undefined).map(({ name, state }) => [name, state]),
+    nfsAccessChecks(config).map(({ name, state }) => [name, state]),
     [["nfs clients", "warn"]],
   );
   for (const nfs of ["", "clients: subnet, backend: none"])
-    assert.deepEqual(nfsAccessChecks(configIn("/x", `nfs: { ${nfs} }`), undefined), []);
+    assert.deepEqual(nfsAccessChecks(configIn("/x", `nfs: { ${nfs} }`)), []);
 });
 
 test("doctor names a connected machine that is not a node", async (t) => {
@@ -78,11 +78,6 @@ test("doctor names a connected machine that is not a node", async (t) => {
   };
   assert.match(await messagesWith(""), /its exports: 127\.0\.0\.3$/);
   assert.equal(await messagesWith("nfs: { clients: subnet }"), "");
-});
-
-test("doctor warns about a running server that is not confined", () => {
-  const part = { name: "nfs", state: "running", detail: "", counters: { unconfined: 1 } } as const;
-  assert.equal(nfsAccessChecks(configIn("/x", "nfs: { clients: nodes }"), part)[0]?.name, "nfs confinement");
 });
 
 test("only the mount point of a whole file system counts as its own file system", () => {

@@ -36,7 +36,7 @@ describe("exports", () => {
       leaseSeconds: 120,
       directories: [images, shared],
       images,
-      shared,
+      shared: shared.path,
     });
   });
 
