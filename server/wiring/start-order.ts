@@ -113,7 +113,7 @@ function localWork(core: Core, { pair, onServing }: HeadOptions): Step {
     pair?.component(heads.site()),
     backupComponent({ backups, tokens }, log),
     createImageSchedules({ config, catalog, actions, build: buildByCommand(config), store, log }),
-    readableSecretsComponent(core.directory),
+    readableSecretsComponent(core),
     accounts && asComponent("accounts", accounts),
     asComponent("consoles", consoles),
   ];

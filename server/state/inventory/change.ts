@@ -23,6 +23,8 @@ export type Site = {
   /** The switches that the head reads by SNMP, by name. */
   switches?: Readonly<Record<string, { address: Ipv4 }>>;
   dhcp: { mode: "server" | "proxy" };
+  /** The head's own directory of templates. */
+  templates?: string | undefined;
 };
 
 export type SiteNetwork = Pick<Network, "subnet" | "wire" | "pools" | "router">;

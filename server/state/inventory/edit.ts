@@ -41,7 +41,7 @@ export function editNodes(
   const names =
     request.rename === undefined ? [] : newNames(request.rename, nodes.length, below(report, ["rename"]));
   if (nodes.length > limits.errors) errors.throwIfAny(rejection.updateNodes(request.range));
-  const mark = secretMarker(view.directory);
+  const mark = secretMarker(view);
   // Nodes that shared a list of groups share the new one too.
   const groupLists = new Map<readonly string[], readonly string[]>();
   const updated = nodes.map((before, index) => {
@@ -102,7 +102,7 @@ export function editGroup(before: Group | undefined, request: GroupRequest, view
     ...(groups.length === 0 ? {} : { groups }),
     ...commonEditor(request, view, errors.report)(before ?? { kernelArguments: [] }),
   };
-  const after = secretMarker(view.directory)(withGroupArguments(edited, request, view), before);
+  const after = secretMarker(view)(withGroupArguments(edited, request, view), before);
   rejectCountedAddresses(after.settings, errors.report);
   validateEdit({ savedGroups: [{ before, after }] }, request, view, errors);
   errors.throwIfAny(rejection.group(request.name));

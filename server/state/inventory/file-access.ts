@@ -8,6 +8,8 @@ import { isPrivateFile, secretKindOf } from "../model/settings/secret-kinds.ts";
 import type { NodeFile, Settings } from "../model/settings/settings.ts";
 import { bytesOf, type SiteFiles, templatePath } from "../model/site-files.ts";
 import { nodeFile } from "../model/settings/schema.ts";
+import { withOwnTemplates } from "../site-files/own-files.ts";
+import type { InventoryView, Site } from "./change.ts";
 
 // An entry without a mode installs a file that all users of a node can read. A well-known secret therefore gets `secret: true` when it is
 // stored. One that an earlier release has stored without that mark stays readable, because a running service may depend on its mode.
@@ -30,6 +32,12 @@ export type Holder = Owner & { id?: number | undefined; node: Member; files: Fil
 type Member = { groups: readonly string[]; settings?: Settings };
 
 const noFiles: Files = {};
+
+/** Returns an inventory whose site files include the head's own templates, because those can hold secrets too. */
+export function withAllTemplates(directory: Directory, site: Pick<Site, "templates">): Directory {
+  const siteFiles = withOwnTemplates(directory.siteFiles(), site);
+  return { ...directory, siteFiles: () => siteFiles };
+}
 
 export function fileInventoryOf(directory: Directory): FileInventory {
   const { lineage } = directory;
@@ -62,14 +70,14 @@ export function sourceKeyOf({ content, template, link }: NodeFile, siteFiles: Si
   return typeof content === "object" ? content.base64 : (content ?? `link ${link}`);
 }
 
-/** Returns the kind of the well-known secret that an entry holds, in its content or in the site's template. */
+/** Returns the kind of the well-known secret that an entry holds, in its content or in its template. */
 export function heldSecret(
   path: string,
   { content, template }: NodeFile,
   siteFiles: SiteFiles,
 ): string | undefined {
   const entry = template === undefined ? undefined : siteFiles.get(templatePath(template));
-  // Only the path can identify a secret whose template is not a part of the site.
+  // Only the path can identify a secret whose template is missing.
   const source: FileContent | undefined = entry ? contentOf(bytesOf(entry)) : (content ?? template);
   return source === undefined ? undefined : secretKindOf(path, source);
 }
@@ -99,9 +107,11 @@ export function storedFiles(
  * `before` is its stored version. Nodes that share their settings share the result too.
  */
 export function secretMarker(
-  stored: Directory,
-  proposed: Pick<FileInventory, "lineage" | "siteFiles"> = fileInventoryOf(stored),
+  { directory, site }: InventoryView,
+  { lineage, siteFiles }: Pick<FileInventory, "lineage" | "siteFiles"> = fileInventoryOf(directory),
 ): <Entry extends Inheriting>(after: Entry, before?: Inheriting) => Entry {
+  const stored = withAllTemplates(directory, site);
+  const proposed = { lineage, siteFiles: withOwnTemplates(siteFiles, site) };
   const wasOpen = storedFiles(stored, isOpen);
   const secrets = new Map<object, [string, NodeFile][]>();
   const results = new Map<Settings, Map<string, Settings>>();

@@ -165,7 +165,7 @@ function sharedValues(
   const groups = editedGroups(copied?.groups ?? [], request, view.directory);
   const applyRequest = commonEditor(request, view, report);
   const values = applyRequest(copied ?? { kernelArguments: [] });
-  const shared = secretMarker(view.directory)(withNodeArguments({ ...values, groups }, request, view));
+  const shared = secretMarker(view)(withNodeArguments({ ...values, groups }, request, view));
   if (original !== undefined) checkDiskSerials(shared.settings, original, report);
   return shared;
 }

@@ -54,7 +54,7 @@ export async function planTarget(
   const named = described.isFormer === true ? wanted.matches : withMachines(wanted.matches, described, view);
   const { siteFiles = directory.siteFiles() } = described;
   const wantedGroups = new Map(wanted.groups.map((group) => [group.name, group]));
-  const mark = secretMarker(directory, { lineage: lineagesOf((name) => wantedGroups.get(name)), siteFiles });
+  const mark = secretMarker(view, { lineage: lineagesOf((name) => wantedGroups.get(name)), siteFiles });
   const complete = <T extends Group | DescribedNode>(
     desired: T,
     before: Group | ClusterNode | undefined,

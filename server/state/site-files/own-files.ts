@@ -2,7 +2,7 @@
 // Such a file takes precedence over a stored one, unless the stored one overrides exactly that version of it.
 import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
-import { AppError, messageOf } from "../../base/lib/errors.ts";
+import { AppError, messageOf, orUndefined } from "../../base/lib/errors.ts";
 import { limits } from "../../base/lib/limits.ts";
 import {
   itemOf,
@@ -75,4 +75,19 @@ export function entriesInEffect(
     const own = readOwnItem(places, item);
     return own !== undefined && outranks(own, entries) ? [] : entries;
   });
+}
+
+/** Adds the templates of the head's own directory to the stored files, where they are in effect. Those that others cannot read are private. */
+export function withOwnTemplates(files: SiteFiles, { templates }: Pick<OwnPlaces, "templates">): SiteFiles {
+  if (templates === undefined) return files;
+  // The rendering reports a template that cannot be read.
+  const own = [...listEntries(templates, "templates", { onError: () => undefined })].flatMap((listed) => {
+    const entry = orUndefined(() => withContent(listed));
+    if (entry === undefined || listed.file === undefined) return [];
+    const stored = files.get(entry.path);
+    const item = { place: listed.file.place, entries: [entry], digest: digestOf([entry]) };
+    if (stored !== undefined && !outranks(item, [stored])) return [];
+    return { ...entry, private: (listed.file.mode & 0o004) === 0 };
+  });
+  return siteFilesOf([...files.values(), ...own]);
 }

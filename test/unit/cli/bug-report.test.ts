@@ -52,6 +52,7 @@ test("with the head stopped, the archive has no kind of secret, even if the logs
     `files./etc/cifs.content=@${outside("cifs", `username=files\npassword=${mark("file", "hunter")}\n`)}`,
     "files./etc/cifs.secret=true",
     `files./etc/keytab.content=@${outside("keytab", Buffer.from(`\u00FF\0${mark("binary")}\0`, "latin1"))}`,
+    "files./etc/keytab.secret=false",
     `files./etc/unmarked.content=login ${mark("unmarked")}`,
     `variables.name=${mark("variable")}`,
     `healthChecks.web.command=curl -u me:${mark("command")} localhost`,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { chmodSync } from "node:fs";
+import { appendFileSync, chmodSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { readableSecrets } from "../../../server/state/inventory/file-access.ts";
@@ -87,7 +87,20 @@ test("a source that others cannot read needs a mark or a mode, once", async (t) 
   );
   const directory = site("/t: {template: t}", { "templates/t.hbs": "text" });
   chmodSync(join(directory, "templates/t.hbs"), 0o600);
-  assert.match(await failure("plan", directory), /templates\/t.hbs has stricter permissions/);
+  assert.match(await failure("plan", directory), /other users cannot read templates\/t.hbs/);
+});
+
+test("the templates in the head's own directory are examined too", async (t) => {
+  const { run, failure, config, directory, modeOf } = await scene(t);
+  const templates = writeSiteFiles(join(directory, "own"), { "key.hbs": sssd("Plum"), "strict.hbs": "text" });
+  chmodSync(join(templates, "strict.hbs"), 0o600);
+  appendFileSync(config, `templates: ${templates}\n`);
+  await run("set-node", "n1", ...flags("files./key.template=key"));
+  assert.equal(await modeOf("/key"), "0600");
+  assert.match(
+    await failure("set-node", "n1", ...flags("files./a.template=strict")),
+    /other users cannot read/,
+  );
 });
 
 test("a file with a private mode is in no output or copy, and survives an export", async (t) => {

@@ -19,6 +19,7 @@ import { checkMachine, checkSettings } from "./settings.ts";
 import { sizeErrors } from "./size.ts";
 import { validateKernelArguments, validateText } from "./text.ts";
 import { checkChangedFiles } from "./changed-files.ts";
+import { withAllTemplates } from "../file-access.ts";
 
 /**
  * Validates a change, whether it comes from a request, a cluster file or a rollback: single values, then uniqueness, then effective
@@ -60,8 +61,13 @@ export function validateChange(
   const { updated, savedGroups, added, removedGroups, suspects = [] } = change;
   const others = [savedGroups, added, removedGroups, change.siteFiles];
   if (!restores && (updated.some(affectsSettings) || others.some(({ length }) => length > 0))) {
-    const siteFiles = (result ?? view.directory).siteFiles();
-    checkChangedFiles(view.directory, { ...proposed, siteFiles }, suspects, report);
+    const siteFiles = withAllTemplates(result ?? view.directory, view.site).siteFiles();
+    checkChangedFiles(
+      withAllTemplates(view.directory, view.site),
+      { ...proposed, siteFiles },
+      suspects,
+      report,
+    );
   }
   if (result === undefined) {
     const moved = change.updated.filter(({ before, after }) => identityKey(before) !== identityKey(after));

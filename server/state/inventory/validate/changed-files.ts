@@ -130,9 +130,7 @@ function widened(
     if (old !== undefined && isPrivateFile(path, { secret: old.secret, mode: old.mode }))
       return "is private now";
     const template = file.template === undefined ? undefined : siteFiles.get(templatePath(file.template));
-    return template?.private === true
-      ? `${template.path} has stricter permissions than the cluster file`
-      : undefined;
+    return template?.private === true ? `other users cannot read ${template.path}` : undefined;
   };
   return open.flatMap((each) => {
     const reason = reasonOf(each);

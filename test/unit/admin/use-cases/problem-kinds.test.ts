@@ -136,7 +136,7 @@ const cases = {
     return () => core.unsupportedAgents.forget(nodeOf("n1").id);
   },
   "readable-secret": async ({ core, use, run }) => {
-    await use(readableSecretsComponent(core.directory));
+    await use(readableSecretsComponent(core));
     await storeUnchecked(core, "all", { "/etc/krb5.keytab": { content: "keys" } });
     return () => run("set-group", "all", "--setting", "files./etc/krb5.keytab.mode=0644");
   },
