@@ -21,6 +21,7 @@ export function writeImage(store: string, { kernel, initrd }: { kernel: Buffer; 
     bytes: kernel.length + initrd.length,
     node: { sha256: "0".repeat(64) },
     packages: {},
+    initrdFeatures: ["tls"],
   };
   writeFileSync(join(directory, versionFiles.kernel), kernel);
   writeFileSync(join(directory, versionFiles.initrd), initrd);

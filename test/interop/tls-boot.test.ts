@@ -192,9 +192,9 @@ test("an image without TLS does not boot, and `why` and `doctor` name the repair
   assert.match(await bootScript("n002"), reason);
   const { summary, tryNext } = await why("n002");
   assert.match(summary, reason);
-  assert.match(tryNext.join(), /provision build-image old --force/);
+  assert.match(tryNext.join(), /provision build-image old --update/);
   const { checks } = JSON.parse((await head.provision("doctor", "--json")).stdout) as { checks: CheckJson[] };
   const check = checks.find(({ name }) => name === "old image");
   assert.equal(check?.state, "fail");
-  assert.match(JSON.stringify(check), /provision build-image old --force/);
+  assert.match(JSON.stringify(check), /provision build-image old --update/);
 });

@@ -59,8 +59,11 @@ export function imageProblems(plan: BootPlan): BootProblem[] {
 export function tlsProblem(image: ImageVersion): (BootProblem & { hint: string }) | undefined {
   if (hasTlsInitrd(image)) return undefined;
   const message = `image ${referenceOf(image)} is too old to boot, because its initrd has no TLS`;
+  // An update also rebuilds the bases, and an import replaces the initrd.
   const hint =
-    image.source === undefined ? rebuildCommand(image) : `provision import-image ${image.name} ${image.root}`;
+    image.source === undefined
+      ? rebuildCommand(image, "--update")
+      : `provision import-image ${image.name} ${image.root}`;
   return { stops: "script", message, hint };
 }
 
@@ -103,8 +106,8 @@ export function loaderProblems(
   });
 }
 
-export function rebuildCommand({ name, architecture }: ImageVersion): string {
-  return `provision build-image ${name}${architecture === hostArchitecture ? "" : ` --architecture ${architecture}`} --force`;
+export function rebuildCommand({ name, architecture }: ImageVersion, flag = "--force"): string {
+  return `provision build-image ${name}${architecture === hostArchitecture ? "" : ` --architecture ${architecture}`} ${flag}`;
 }
 
 function unreadable(path: string): string | undefined {

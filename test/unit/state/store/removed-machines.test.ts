@@ -54,7 +54,7 @@ function stateOf(core: Core) {
     gibibytes: core.nodeChecks.hardwareOf(node.id)?.expected.memoryBytes / 2 ** 30,
     proof: core.credentials.prove(node, credential),
     holdsKey: core.registry.holdsKey(node.id, digest, publicKey),
-    needsTpm: core.identities.needsTpm(node),
+    needsTpm: core.identities.of(node).method === "tpm",
     hasBooted: core.bootedNodes.has(node),
     image: core.tracker.bootFactsOf(node).image,
     phase: core.tracker.stateOf(node).phase,
