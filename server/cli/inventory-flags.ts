@@ -147,6 +147,9 @@ export const flagNames: ReadonlyMap<string, string> = new Map([
   ["like", "--like"],
 ]);
 
+/** The flag for each field that accepts a hazard. */
+export const consentFlags = { force: "--force", bmcMoved: "--bmc-moved" } as const;
+
 const fieldOrder = [...flagNames.keys()];
 
 /** Replaces field paths with flags. Invalid values come first, then conflicts with other nodes, then errors in effective settings. */
@@ -184,7 +187,7 @@ function flagMessage(error: Pick<ValidationError, "message" | "reason">): string
 function flagHint(error: AppError): string | undefined {
   const reason = inventoryReason(error);
   if (reason?.code === "node-is-up") return "shut them down first, or use --force";
-  if (reason?.code === "hazard") return consents[reason.requires].hint(consents[reason.requires].flag);
+  if (reason?.code === "hazard") return consents[reason.requires].hint(consentFlags[reason.requires]);
   if (reason?.code === "nothing-to-set") return "provision set-node --help";
   if (reason?.code === "group-has-members")
     return `provision remove-group ${reason.group} --force, which also takes its members out of it`;

@@ -179,7 +179,7 @@ function idProblems({ config, catalog }: ImageSchedulesDeps): HeadProblem[] {
   return heldVersions(config.imageStore, catalog).map(({ image, text }) => ({
     kind: "image-ids",
     subject: `${image.name} ${image.architecture}`,
-    text: `${text}; it has got no tag`,
+    text: `${text}; it has no tag`,
     remedy: `${idRemedy}; to accept the new IDs: ${promotion(image)}; to discard it: provision remove-image ${referenceOf(image)}`,
   }));
 }

@@ -27,7 +27,7 @@ export function ownerChanges(former: ImageVersion, image: ImageVersion): OwnerCh
 }
 
 /** Returns why a version must not replace the former ones, or undefined if its IDs suit one of them. */
-export function idObstacle(formers: readonly ImageVersion[], image: ImageVersion): string | undefined {
+export function idRefusal(formers: readonly ImageVersion[], image: ImageVersion): string | undefined {
   const changes = formers.map((former) =>
     ownerChanges(former, image).filter(({ isExplicit }) => !isExplicit),
   );
@@ -55,7 +55,7 @@ export function heldVersions(
       ({ atMs, version }) => atMs >= image.builtAtMs && versions.some((each) => each.version === version),
     );
     const tagged = versions.filter(({ tags }) => tags.length > 0);
-    const text = isSettled ? undefined : idObstacle(tagged, image);
+    const text = isSettled ? undefined : idRefusal(tagged, image);
     return text === undefined ? [] : { image, text };
   });
 }

@@ -3,7 +3,7 @@ import { currentTag } from "../../state/model/image-reference.ts";
 import { type ImageVersion, referenceOf } from "../../state/model/image.ts";
 import { checkStoredKernel } from "./adapt/tree-check.ts";
 import { driverRemedy, lackingText, lostDrivers, strandedDrivers } from "./drivers.ts";
-import { heldVersions, idObstacle, idRemedy, ownerChanges, promotion } from "./held-versions.ts";
+import { heldVersions, idRefusal, idRemedy, ownerChanges, promotion } from "./held-versions.ts";
 import { offerToActiveHead } from "./offer.ts";
 import type { BuildProgress } from "./progress.ts";
 import { withdrawnVersions } from "./reuse.ts";
@@ -83,8 +83,8 @@ function review(
   const lacking = [...new Set([...lost, ...strandedDrivers(image)])];
   const [text, remedy] = [lackingText(image, lacking), driverRemedy(image)];
   if (tag === currentTag && lost.length > 0) return { text, remedy: `${remedy}; if no node needs them` };
-  const obstacle = idObstacle(formers, image);
-  if (obstacle !== undefined) return { text: obstacle, remedy: `${idRemedy}; to accept the new IDs` };
+  const refusal = idRefusal(formers, image);
+  if (refusal !== undefined) return { text: refusal, remedy: `${idRemedy}; to accept the new IDs` };
   if (lacking.length > 0) onNote?.(`${text}; ${remedy}`);
   const changes = former === undefined ? [] : ownerChanges(former, image).map((change) => change.text);
   if (changes.length > 0)

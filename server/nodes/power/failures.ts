@@ -105,3 +105,9 @@ function failure(kind: FailureKind, message: string, hint: string | undefined): 
     ...(hint === undefined ? {} : { hint }),
   });
 }
+
+export function cannotBoot(name: string, action: string, problem: string): AppError {
+  return new AppError("conflict", problem, {
+    hint: `provision why ${name}; to go ahead anyway: provision power ${action} ${name} --force`,
+  });
+}

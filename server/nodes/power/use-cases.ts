@@ -17,7 +17,7 @@ import type { PowerResponse, PowerResult } from "../../state/model/responses/pow
 import type { PowerLookup } from "../../state/model/findings.ts";
 import { bootProblemText } from "../overlay/next-boots.ts";
 import { BmcQueue, type Turn } from "./bmc-queue.ts";
-import { cancelled, type Denial, denialOf } from "./failures.ts";
+import { cancelled, cannotBoot, type Denial, denialOf } from "./failures.ts";
 import { fenced } from "./fenced.ts";
 import { type BmcRecording, record } from "./recording.ts";
 import { errorFields, type PowerOutcome, PowerSwitch } from "./switching.ts";
@@ -121,9 +121,7 @@ export class PowerUseCases {
         async (power) => {
           const problem = problems?.get(node.id);
           if (problem !== undefined && (await power.status()).state !== "off")
-            throw new AppError("conflict", bootProblemText(problem), {
-              hint: `provision why ${node.name}; to go ahead anyway: provision power ${request.action} ${node.name} --force`,
-            });
+            throw cannotBoot(node.name, request.action, bootProblemText(problem));
           // The intent is stored even if the machine is off already or its BMC fails, so that the head never powers it on again.
           if (isCommand) await this.#deps.recoveryHistory.commanded(node);
           return await power.change(request);

@@ -4,16 +4,14 @@ import type { Hazard } from "./responses/changes.ts";
 /** The fields of a request with which an administrator accepts the hazards of a change. */
 export type Consent = { [Field in Hazard["requires"]]?: boolean | undefined };
 
-/** The flag for each field, its label in the dashboard, and the ways to continue. */
+/** The label of each field in the dashboard, and the ways to continue. */
 export const consents = {
   bmcMoved: {
-    flag: "--bmc-moved",
     label: "The BMCs have the new addresses",
     hint: (field: string): string =>
       `state each BMC's present address as bmc.address in the same change, or add ${field} if the BMCs have the new addresses`,
   },
   force: {
-    flag: "--force",
     label: "Assign the addresses anyway",
     hint: (field: string): string => `choose other addresses, or add ${field} to assign them anyway`,
   },

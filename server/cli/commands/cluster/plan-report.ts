@@ -1,9 +1,9 @@
 import { foldNames } from "../../../../common/fold-names.ts";
 import { FileDiffs } from "../../../state/model/file-diffs.ts";
-import { consents } from "../../../state/model/hazards.ts";
 import { effectLines, valueLines } from "../../../state/model/plan-text.ts";
 import type { PlanResponse, PlannedChange } from "../../../state/model/responses/changes.ts";
 import { secretWarnings } from "../../../state/model/secret-change-text.ts";
+import { consentFlags } from "../../inventory-flags.ts";
 import { printPlanLines } from "../../output/changes.ts";
 import type { Run } from "../../run.ts";
 
@@ -20,7 +20,7 @@ export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
       terminal.paint("red", `removing nodes that are up requires --force: ${foldNames(answer.protected)}`),
     );
   for (const { requires, message } of answer.applied ? [] : (answer.hazards ?? []))
-    terminal.out(terminal.paint("red", `requires ${consents[requires].flag}: ${message}`));
+    terminal.out(terminal.paint("red", `requires ${consentFlags[requires]}: ${message}`));
   if (answer.reassigned !== undefined && !answer.applied)
     terminal.out(
       terminal.paint(

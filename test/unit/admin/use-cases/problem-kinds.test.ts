@@ -360,7 +360,8 @@ async function reports({ check, core, attention, message }) {
   };
 }
 
-const escaped = (text) => text.replaceAll('"', "&quot;").replaceAll("'", "&#x27;").replaceAll("=", "&#x3D;");
+const escaped = (text) =>
+  text.replaceAll(">", "&gt;").replaceAll('"', "&quot;").replaceAll("'", "&#x27;").replaceAll("=", "&#x3D;");
 
 test("every kind of problem appears in every report, and leaves them all when it ends", async (outer) => {
   assert.deepEqual(Object.keys(cases).toSorted(), Object.keys(problemKinds).toSorted());

@@ -3,7 +3,7 @@ import { test, type TestContext } from "node:test";
 import { accountsOf, keepIds } from "../../../../server/nodes/image/account-ids.ts";
 import { chosenIds, editedIds, explicitIds } from "../../../../server/nodes/image/chosen-ids.ts";
 import { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
-import { idObstacle } from "../../../../server/nodes/image/held-versions.ts";
+import { idRefusal } from "../../../../server/nodes/image/held-versions.ts";
 import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
 import { hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
 import { emptyTree } from "../../../support/images/fake-system.ts";
@@ -39,7 +39,7 @@ function builder(t: TestContext, held: string[] = []) {
     const reference = addVersion(store, name, (days -= 1), "current", { ...fields, reservedIds });
     const version = createImageCatalog(store).find(reference);
     add(new Tree(version.root), usersOf(tree));
-    if (former !== undefined && idObstacle([former], version) !== undefined) held.push(name);
+    if (former !== undefined && idRefusal([former], version) !== undefined) held.push(name);
     return usersOf(tree);
   };
 }
