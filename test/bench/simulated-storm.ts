@@ -13,7 +13,7 @@ type Storm = { machines: number; firmware: string; files: boolean };
  * pauses left out and nobody waiting for a turn, so that all of them come at once.
  */
 export async function simulatedStorms(
-  { workplace, quick, machines = 1000, rounds = quick ? 1 : 3 }: Bench,
+  { workplace, quick, machines = 1000 }: Bench,
   { head }: { head: Head },
   measurements: Measurements,
 ): Promise<void> {
@@ -24,6 +24,7 @@ export async function simulatedStorms(
         ...mixed.split(",").map((firmware) => ({ machines, firmware, files: false })),
         { machines, firmware: mixed, files: true },
       ];
+  const rounds = quick ? 1 : 3;
   for (let round = 1; round <= rounds; round += 1) {
     for (const storm of storms) {
       workplace.say(`storm, ${machines} simulated machines (${storm.firmware}), round ${round} of ${rounds}`);

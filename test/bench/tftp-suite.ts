@@ -44,6 +44,7 @@ const fullCases: readonly Case[] = [
 ];
 
 const quickCases: readonly Case[] = [
+  { clients: 1, window: 1, ...steady, seconds: 0.7, rounds: 2, deadlineSeconds: 5 },
   { clients: 100, window: 1, ...steady, seconds: 0.7, rounds: 2, deadlineSeconds: 5 },
   { clients: 100, window: 16, ...steady, seconds: 0.7, rounds: 2, deadlineSeconds: 5 },
   { clients: 1000, window: 1, ...crowd, fileKiB: 128, rounds: 1, deadlineSeconds: 5 },
