@@ -1,6 +1,6 @@
 // The log is a stream of JSON lines that is cut into entries, so that a change of any size fits into etcd's requests.
 // The first byte of an entry is 1 if the entry starts a batch, and 0 if it continues one.
-import { inBatches } from "../base/lib/steps.ts";
+import { inBatches } from "../base/lib/slices.ts";
 import type { Lease } from "../state/model/node.ts";
 import type { Write } from "../state/store/statements.ts";
 import { valueBytes } from "./keys.ts";

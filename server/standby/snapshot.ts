@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
-import { inBatches } from "../base/lib/steps.ts";
+import { inBatches } from "../base/lib/slices.ts";
 import type { Lease } from "../state/model/node.ts";
 import type { Cipher } from "./cipher.ts";
 import { below, type Entry, type EtcdClient, type Operation } from "./etcd-client.ts";

@@ -1,6 +1,6 @@
 import type { Response } from "express";
 import { isLazyList, type LazyList } from "../../base/lib/lazy-list.ts";
-import { pacer } from "../../base/lib/steps.ts";
+import { pacer } from "../../base/lib/slices.ts";
 
 /** Number of items that are computed and written at once. Their text is small enough for V8's young generation. */
 const itemsAtOnce = 50;

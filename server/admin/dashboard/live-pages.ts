@@ -2,7 +2,7 @@ import type { ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
-import { pollSockets } from "../../base/lib/steps.ts";
+import { pollSockets } from "../../base/lib/slices.ts";
 
 /** Renders the live regions of a page: their HTML by element ID. */
 type RenderRegions = () => Promise<ReadonlyMap<string, string>>;

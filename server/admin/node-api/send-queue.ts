@@ -1,6 +1,6 @@
 import type { Duplex, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { pollSockets } from "../../base/lib/steps.ts";
+import { pollSockets } from "../../base/lib/slices.ts";
 
 /** TLS copies what it encrypts, so a large response is written in pieces. A response of one piece does not wait. */
 const pieceBytes = 64 * 1024;

@@ -1,4 +1,4 @@
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/slices.ts";
 import { AppError, type ValidationError } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import { compileTemplate, templateText } from "../../base/template/engine.ts";

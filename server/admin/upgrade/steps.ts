@@ -1,5 +1,5 @@
 import { foldNames } from "../../../common/fold-names.ts";
-import { pacer } from "../../base/lib/steps.ts";
+import { pacer } from "../../base/lib/slices.ts";
 import type { StorageWatch } from "../../netboot/tracker/storage-watch.ts";
 import { ancestryOf } from "../../nodes/image/ancestry.ts";
 import type { ImageUseDeps } from "../../nodes/image/uses.ts";

@@ -1,4 +1,4 @@
-import { pollSockets } from "../../base/lib/steps.ts";
+import { pollSockets } from "../../base/lib/slices.ts";
 import { type Change, noChange } from "../../state/inventory/change.ts";
 import { allFiles, isEmptyDiff } from "../../state/inventory/diff.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";

@@ -24,7 +24,7 @@ import { sizeErrors } from "../../state/inventory/validate/size.ts";
 import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { ineffectiveFiles } from "../../state/inventory/validate/ineffective-files.ts";
 import { AppError, formatError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
-import { mapInSlices, pollSockets } from "../../base/lib/steps.ts";
+import { mapInSlices, pollSockets } from "../../base/lib/slices.ts";
 import { type Caller, hasRole } from "../../state/model/access.ts";
 import { refuseHazards } from "../../state/model/hazards.ts";
 import { planLines } from "../../state/model/plan-text.ts";

@@ -1,5 +1,5 @@
 import { AppError, type ValidationError } from "../../base/lib/errors.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/slices.ts";
 import { readClusterAside } from "../../state/inventory/file/read-aside.ts";
 import { writeClusterInSlices } from "../../state/inventory/file/write-cluster.ts";
 import type { Described, ReadDescription } from "../../state/inventory/former.ts";

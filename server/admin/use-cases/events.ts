@@ -1,4 +1,4 @@
-import { pacer } from "../../base/lib/steps.ts";
+import { pacer } from "../../base/lib/slices.ts";
 import type { EventResponse } from "../../state/model/responses/events.ts";
 import type { RecordedEvent } from "../../state/model/boot-record.ts";
 import type { Directory } from "../../state/model/directory.ts";

@@ -1,6 +1,6 @@
 import { type ClockStep, systemClock } from "../../base/lib/clock.ts";
 import { RepeatedWork } from "../../base/lib/repeated-work.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/slices.ts";
 import { every } from "../../base/os/every.ts";
 import { waitOf } from "../../netboot/tracker/readiness.ts";
 import { reportedProblems } from "../../netboot/tracker/reported-problems.ts";

@@ -1,7 +1,7 @@
 import type { Load } from "../../../common/contract.ts";
 import { type ClockStep, systemClock } from "../../base/lib/clock.ts";
 import { reconcile } from "../../base/lib/reconcile.ts";
-import { inBatches, pollSockets } from "../../base/lib/steps.ts";
+import { inBatches, pollSockets } from "../../base/lib/slices.ts";
 import { inherited } from "../../state/model/inherited.ts";
 import { type Condition, conditionOf } from "../../state/problems/node-condition.ts";
 import { identityText } from "../../state/model/node-identity.ts";

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import Handlebars from "handlebars";
-import { mapInSlices } from "../lib/steps.ts";
+import { mapInSlices } from "../lib/slices.ts";
 import { messageOf } from "../lib/errors.ts";
 import { Budget, checkSource } from "./bounds.ts";
 import { type DialectCall, dialectHelper, withDialect } from "./dialect-calls.ts";

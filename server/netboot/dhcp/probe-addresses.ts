@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { orUndefined } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import { type Mac, parseMac } from "../../base/lib/mac.ts";
-import { inBatches } from "../../base/lib/steps.ts";
+import { inBatches } from "../../base/lib/slices.ts";
 import { openAddressProbe } from "../../base/net/address-probe.ts";
 import type { Config } from "../../state/config/config.ts";
 import { networkOf } from "../../state/model/network.ts";

@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import { Counters } from "../../base/lib/counters.ts";
 import type { Ip } from "../../base/lib/ipv6.ts";
 import type { Log } from "../../base/lib/log.ts";
-import { pacer } from "../../base/lib/steps.ts";
+import { pacer } from "../../base/lib/slices.ts";
 import { numbersFor } from "../../base/net/address-numbers.ts";
 import { type DatagramPort, openDatagramPort } from "../../base/net/datagram-port.ts";
 import type { DeviceAddress } from "../../base/net/device-socket.ts";

@@ -4,7 +4,7 @@ import { namesOf } from "../../../common/fold-names.ts";
 import { systemClock } from "../../base/lib/clock.ts";
 import { AppError, type ValidationError } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
-import { pacer } from "../../base/lib/steps.ts";
+import { pacer } from "../../base/lib/slices.ts";
 import type { BootUrls } from "../../netboot/boot/boot-urls.ts";
 import type { OneTimeBoots } from "../../netboot/boot/one-time-boots.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";

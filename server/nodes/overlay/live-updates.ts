@@ -14,7 +14,7 @@ import type { UnsupportedAgents } from "../../netboot/tracker/unsupported-agents
 import type { Config } from "../../state/config/config.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import { areSame, reconcile } from "../../base/lib/reconcile.ts";
-import { pacer } from "../../base/lib/steps.ts";
+import { pacer } from "../../base/lib/slices.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../../state/model/image.ts";
 import type { NodeUpdates } from "../../state/model/node-updates.ts";

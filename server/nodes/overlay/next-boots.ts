@@ -1,7 +1,7 @@
 import { namesOf } from "../../../common/fold-names.ts";
 import { AppError, formatError, limitErrors, messageOf } from "../../base/lib/errors.ts";
 import { reconcile } from "../../base/lib/reconcile.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/slices.ts";
 import type { BootPlans } from "../../netboot/boot/boot-plans.ts";
 import type { OneTimeBoots } from "../../netboot/boot/one-time-boots.ts";
 import type { BootProblem } from "../../state/model/explanation.ts";

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { escapeControls } from "../../../common/escape-controls.ts";
 import { messageOf, orUndefined, type ValidationError } from "../../base/lib/errors.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/slices.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import { cachedFind, type ImageCatalog, type ImageVersion } from "../../state/model/image.ts";

@@ -1,4 +1,4 @@
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/slices.ts";
 import { AppError, formatError, type ValidationError } from "../../base/lib/errors.ts";
 import type { Owner } from "../../state/model/description.ts";
 import type { Directory } from "../../state/model/directory.ts";

@@ -1,5 +1,5 @@
 import { naturalOrder } from "../../../common/natural-order.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/slices.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { BmcInventory } from "../../state/model/responses/bmc.ts";
 import { byVersion, reportOddOnes, type Sample, usualOf } from "./compare.ts";

@@ -2,7 +2,7 @@ import type { Hardware } from "../../../common/contract.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import type { Log } from "../../base/lib/log.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/slices.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";

@@ -1,6 +1,6 @@
 import type { NodeReport } from "../../../common/contract.ts";
 import type { Clock } from "../../base/lib/clock.ts";
-import { pacer } from "../../base/lib/steps.ts";
+import { pacer } from "../../base/lib/slices.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import { type UnsupportedAgents, unsupportedAgentText } from "../../netboot/tracker/unsupported-agents.ts";
 import type { Directory } from "../../state/model/directory.ts";

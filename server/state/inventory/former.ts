@@ -1,5 +1,5 @@
 import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
-import { pacer } from "../../base/lib/steps.ts";
+import { pacer } from "../../base/lib/slices.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import type { LearnedMachine } from "../model/learned-machine.ts";

@@ -1,5 +1,5 @@
 import pLimit from "p-limit";
-import { pollSockets } from "../../base/lib/steps.ts";
+import { pollSockets } from "../../base/lib/slices.ts";
 import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Description } from "../model/description.ts";

@@ -2,7 +2,7 @@ import { AppError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import type { Mac } from "../../base/lib/mac.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/slices.ts";
 import type { AddNodesRequest } from "../model/change-requests.ts";
 import type { Directory } from "../model/directory.ts";
 import { bracketedRange } from "../model/host-name.ts";

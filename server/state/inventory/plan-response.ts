@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/slices.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { option } from "../dhcp-options/option-table.ts";
 import { namesText } from "../model/names-text.ts";

@@ -1,4 +1,4 @@
-import { pollSockets } from "../../base/lib/steps.ts";
+import { pollSockets } from "../../base/lib/slices.ts";
 import type { ValidationError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";

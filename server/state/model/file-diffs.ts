@@ -1,6 +1,6 @@
 import { escapeControls } from "../../../common/escape-controls.ts";
 import { lineDiff } from "../../base/lib/line-diff.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/slices.ts";
 import { namesText } from "./names-text.ts";
 import type { FileDiff, PlanResponse, SiteFileChange, ValueChange } from "./responses/changes.ts";
 import { contentBytes, type FileContent } from "./settings/file-content.ts";

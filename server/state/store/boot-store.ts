@@ -2,7 +2,7 @@ import { type RawBuilder, sql } from "kysely";
 import type { Hardware } from "../../../common/contract.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
-import { inBatches } from "../../base/lib/steps.ts";
+import { inBatches } from "../../base/lib/slices.ts";
 import { provisionVersion } from "../../paths.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { Boot, BootFacts, NodeState, RecordedEvent, TrackerBatch } from "../model/boot-record.ts";

@@ -1,5 +1,5 @@
 import { clipped } from "../../base/lib/limits.ts";
-import { pacer } from "../../base/lib/steps.ts";
+import { pacer } from "../../base/lib/slices.ts";
 import type { HttpService } from "../model/http-service.ts";
 import { type LearnedMachine, learnedMachines } from "../model/learned-machine.ts";
 import type { ActionReport } from "../model/requests.ts";

@@ -1,7 +1,7 @@
 import type { Selectable } from "kysely";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/slices.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { HttpService } from "../model/http-service.ts";
 import type { ClientId, RelayPort, Uuid } from "../model/machine-identity.ts";

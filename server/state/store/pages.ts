@@ -1,4 +1,4 @@
-import { pacer } from "../../base/lib/steps.ts";
+import { pacer } from "../../base/lib/slices.ts";
 
 /** Queries are read in pages of this size to save memory, because a table can have 100,000 rows. */
 export const rowsPerPage = 5000;

@@ -1,4 +1,4 @@
-import { inBatches } from "../../base/lib/steps.ts";
+import { inBatches } from "../../base/lib/slices.ts";
 import type { OpenProblem } from "../problems/open-problem.ts";
 import type { Database } from "./database.ts";
 import { upsertInto } from "./statements.ts";

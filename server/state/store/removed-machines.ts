@@ -1,4 +1,4 @@
-import { mapInSlices, pacer } from "../../base/lib/steps.ts";
+import { mapInSlices, pacer } from "../../base/lib/slices.ts";
 import type { Boot, NodeState } from "../model/boot-record.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import { type Identifiers, identifierKinds } from "../model/machine-identifiers.ts";

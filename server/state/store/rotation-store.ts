@@ -1,4 +1,4 @@
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { mapInSlices } from "../../base/lib/slices.ts";
 import type { ClusterNode, SshHostKey } from "../model/node.ts";
 import type { RotatedSecret, Rotation } from "../model/rotation.ts";
 import type { Database } from "./database.ts";

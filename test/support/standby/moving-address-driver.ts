@@ -3,7 +3,7 @@
 import { createInterface } from "node:readline";
 import { MovingAddress } from "../../../server/standby/address.ts";
 import { watchLinks } from "../../../server/base/net/link-events.ts";
-import { pollSockets } from "../../../server/base/lib/steps.ts";
+import { pollSockets } from "../../../server/base/lib/slices.ts";
 
 const config = {
   interface: "eth0",

@@ -1,4 +1,4 @@
-import { inBatches } from "../../../base/lib/steps.ts";
+import { inBatches } from "../../../base/lib/slices.ts";
 import type { RackNode } from "../../use-cases/rack.ts";
 import { scaleTop, shareOf } from "../charts.ts";
 import { percentText } from "../text.ts";

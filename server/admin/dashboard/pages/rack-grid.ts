@@ -1,5 +1,5 @@
 import { naturalOrder } from "../../../../common/natural-order.ts";
-import { inBatches } from "../../../base/lib/steps.ts";
+import { inBatches } from "../../../base/lib/slices.ts";
 import { rackStates } from "../../../state/problems/node-condition.ts";
 import { bootSteps, type Phase, stepIndex } from "../../../state/model/phase.ts";
 import type { RackNode } from "../../use-cases/rack.ts";

@@ -1,6 +1,6 @@
 import { Counter, Gauge, Registry } from "@prometheus-io/client";
 import { limits } from "../../../base/lib/limits.ts";
-import { inBatches, mapInSlices, pacer } from "../../../base/lib/steps.ts";
+import { inBatches, mapInSlices, pacer } from "../../../base/lib/slices.ts";
 import type { UseCaseDeps } from "../deps.ts";
 import { BootMetrics } from "./boot-metrics.ts";
 import { componentFamilies } from "./component-metrics.ts";

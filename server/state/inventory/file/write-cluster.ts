@@ -1,7 +1,7 @@
 import { Document, isCollection, isScalar, Scalar, visit } from "yaml";
 import { escapeControlsInLines } from "../../../../common/escape-controls.ts";
 import { optionNameAndText, readOptionValue } from "../../dhcp-options/option-text.ts";
-import { inBatches, mapInSlices } from "../../../base/lib/steps.ts";
+import { inBatches, mapInSlices } from "../../../base/lib/slices.ts";
 import type { DescribedNode, Description } from "../../model/description.ts";
 import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
 import { naturalOrder } from "../../../../common/natural-order.ts";

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { stateArea } from "../head-areas.ts";
 import { claim } from "../../../base/os/ownership.ts";
-import { pacer } from "../../../base/lib/steps.ts";
+import { pacer } from "../../../base/lib/slices.ts";
 import { accountingDirectory, accountingDump } from "../../model/slurm-files.ts";
 import { replaceWith } from "../../../base/os/files.ts";
 import { immutableUri } from "./integrity.ts";

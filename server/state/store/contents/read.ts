@@ -1,5 +1,5 @@
 import { sql } from "kysely";
-import { inBatches, pacer } from "../../../base/lib/steps.ts";
+import { inBatches, pacer } from "../../../base/lib/slices.ts";
 import type { FileContent } from "../../model/settings/file-content.ts";
 import type { StoredEntry } from "../../model/site-files.ts";
 import type { Database } from "../database.ts";

@@ -1,6 +1,6 @@
 // No statement here deletes a content. The triggers of migration 0029 do that when its last entry leaves the history.
 import { type Kysely, sql } from "kysely";
-import { inBatches, mapInSlices, pacer } from "../../../base/lib/steps.ts";
+import { inBatches, mapInSlices, pacer } from "../../../base/lib/slices.ts";
 import { insertInto, onConflict, type Write } from "../statements.ts";
 import type { Tables } from "../tables.ts";
 import { digestOf, type Packer } from "./pack.ts";

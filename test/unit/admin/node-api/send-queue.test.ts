@@ -4,7 +4,7 @@ import { PassThrough } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { SendQueue } from "../../../../server/admin/node-api/send-queue.ts";
-import { pollSockets } from "../../../../server/base/lib/steps.ts";
+import { pollSockets } from "../../../../server/base/lib/slices.ts";
 
 const large = Buffer.alloc(1 << 20, "x");
 

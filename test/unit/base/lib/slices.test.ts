@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mapInSlices } from "../../../../server/base/lib/steps.ts";
+import { mapInSlices } from "../../../../server/base/lib/slices.ts";
 
 test("a long loop lets other work run between its items", async (t) => {
   let nowMs = 0;
