@@ -115,7 +115,7 @@ async function bootNode(): Promise<void> {
   boot = await bootWithCurl(curl, script, join(place, "overlay"));
   secret = randomBytes(32).toString("hex");
   const credentialDigest = createHash("sha256").update(secret).digest("hex");
-  assert.equal((await ask("a", "/node/n001/credential", boot.token, { credentialDigest })).status, 204);
+  assert.equal((await ask("a", "/node/1/credential", boot.token, { credentialDigest })).status, 204);
 }
 
 before(async () => {
@@ -135,7 +135,7 @@ before(async () => {
   await bootNode();
   const pair = freshKey();
   publicKey = pair.publicKey.export({ type: "spki", format: "pem" });
-  const { text } = await ask("a", "/node/n001/certificate", secret, { publicKey });
+  const { text } = await ask("a", "/node/1/certificate", secret, { publicKey });
   const certified = JSON.parse(text) as CertificateResponse;
   const claim = readIdentity(new X509Certificate(certified.certificate).subjectAltName);
   assert.ok(claim);
@@ -143,7 +143,7 @@ before(async () => {
   const program = readdirSync(join(place, "state/native")).find((name) => name.startsWith("mexec-"));
   const file: ClusterFile = {
     own: { ...claim, ...certified, key: pair.privateKey.export({ type: "pkcs8", format: "pem" }) },
-    membership: JSON.parse((await ask("a", "/node/n001/members", secret)).text) as Membership,
+    membership: JSON.parse((await ask("a", "/node/1/members", secret)).text) as Membership,
     program: join(place, "state/native", program ?? ""),
     socket: join(place, "node.sock"),
     shared: [join(place, "shared")],
@@ -243,7 +243,7 @@ describe("work that was started on the head", timeLimit(300), () => {
 });
 
 describe("a stranger asks the head for a certificate or the members", timeLimit(120), () => {
-  const paths = ["/node/n001/certificate", "/node/n001/members"];
+  const paths = ["/node/1/certificate", "/node/1/members"];
   const refusedBy = async (client: string, bearer: string | undefined, key = publicKey): Promise<void> => {
     for (const path of paths) {
       const body = path.endsWith("certificate") ? { publicKey: key } : undefined;
@@ -257,24 +257,24 @@ describe("a stranger asks the head for a certificate or the members", timeLimit(
   it("without a credential, or for a node that there is not", async () => {
     await refusedBy("b", undefined);
     await logged(/rejected a request without a credential/);
-    assert.equal((await ask("b", "/node/n777/members", secret)).status, 403);
+    assert.equal((await ask("b", "/node/777/members", secret)).status, 403);
     await logged(/"id":"n777".*rejected a request for an unknown node/);
   });
 
   it("with another node's credential", async () => {
     await head.provision("add-node", "n002", "--mac", "52:54:00:77:00:99", "--ip", "10.77.0.12");
-    assert.equal((await ask("b", "/node/n002/members", secret)).status, 403);
-    const { status } = await ask("b", "/node/n002/certificate", secret, { publicKey });
+    assert.equal((await ask("b", "/node/2/members", secret)).status, 403);
+    const { status } = await ask("b", "/node/2/certificate", secret, { publicKey });
     assert.equal(status, 403);
     await logged(/"node":"n002".*10\.77\.0\.99 sent a credential that does not match/);
   });
 
   it("with one that has been certified already, for a key of its own; the same key brings the same certificate", async () => {
     const own = freshKey().publicKey.export({ type: "spki", format: "pem" });
-    const stolen = await ask("b", "/node/n001/certificate", secret, { publicKey: own });
+    const stolen = await ask("b", "/node/1/certificate", secret, { publicKey: own });
     assert.equal(stolen.status, 403);
     await logged(/"node":"n001".*10\.77\.0\.99 sent a certificate request/);
-    const replayed = await ask("b", "/node/n001/certificate", secret, { publicKey });
+    const replayed = await ask("b", "/node/1/certificate", secret, { publicKey });
     const { certificate } = JSON.parse(replayed.text) as CertificateResponse;
     assert.equal(
       new X509Certificate(certificate).publicKey.export({ type: "spki", format: "pem" }),
@@ -287,7 +287,7 @@ describe("a stranger asks the head for a certificate or the members", timeLimit(
     await bootNode();
     await refusedBy("b", before);
     await logged(/"node":"n001".*10\.77\.0\.99 sent a credential that does not match/);
-    assert.equal((await ask("a", "/node/n001/members", secret)).status, 200);
+    assert.equal((await ask("a", "/node/1/members", secret)).status, 200);
   });
 });
 

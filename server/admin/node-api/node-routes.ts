@@ -226,13 +226,9 @@ function authenticate(
   const address = clientAddress(request);
   const id = String(request.params["id"]);
   const bearer = /^Bearer ([\x21-\x7e]{1,200})$/.exec(request.get("authorization") ?? "")?.[1];
-  // An agent that an older head configured sends its node's name, which may also be the ID of another node.
-  const nodes = [deps.directory.byId(Number(id)), deps.directory.byName(id)].filter(
-    (node) => node !== undefined,
-  );
-  const [first] = nodes;
+  const node = deps.directory.byId(Number(id));
   // Both cases get the same response, so an unauthenticated client cannot discover which nodes exist.
-  if (first === undefined || bearer === undefined) {
+  if (node === undefined || bearer === undefined) {
     const fields = {
       id: id.slice(0, maxLoggedLength),
       path: request.path.slice(-maxLoggedLength),
@@ -240,24 +236,23 @@ function authenticate(
     };
     deps.refusals.warn(
       fields,
-      first === undefined
+      node === undefined
         ? "rejected a request for an unknown node"
         : "rejected a request without a credential",
     );
     throw new AppError("forbidden", "not a member of this cluster");
   }
-  const senders = nodes.map((node) => ({ node, bearer, proof: deps.credentials.prove(node, bearer) }));
-  const sender = senders.find(({ proof }) => proof !== "nothing");
-  if (sender === undefined) return { node: first, bearer, proof: "nothing" };
-  if (!isEncrypted(request)) throw plainTextRefusal(deps, sender.node, address, sender.proof);
-  if (sender.proof !== "credential") {
-    if (sender.proof !== "boot-id" && !deps.access.isNode(sender.node, { address }))
-      deps.nodeReports.refusedAt(sender.node, address);
-    deps.access.requireAddress(sender.node, { address }, "credential");
-    if (sender.proof !== "spent-token") deps.access.requireSilence(sender.node, { address }, "credential");
-    deps.access.confirm(sender.node, address);
+  const proof = deps.credentials.prove(node, bearer);
+  if (proof === "nothing") return { node, bearer, proof };
+  if (!isEncrypted(request)) throw plainTextRefusal(deps, node, address, proof);
+  if (proof !== "credential") {
+    if (proof !== "boot-id" && !deps.access.isNode(node, { address }))
+      deps.nodeReports.refusedAt(node, address);
+    deps.access.requireAddress(node, { address }, "credential");
+    if (proof !== "spent-token") deps.access.requireSilence(node, { address }, "credential");
+    deps.access.confirm(node, address);
   }
-  return sender;
+  return { node, bearer, proof };
 }
 
 /** Authenticates a request that needs the credential of the node's current boot. */

@@ -1,16 +1,15 @@
 import assert from "node:assert/strict";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
-import { parseDocument } from "yaml";
 import { signalProcess, waitForEnd } from "../../../server/base/os/processes.ts";
 import { openState } from "../../../server/testbed/lab/state.ts";
 import { type BootLab, bootLab, eventually, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
 import { keptStore, privateStore } from "../../support/images/private-store.ts";
-import { checkOut } from "../../support/releases/release-checkout.ts";
+import { checkOut, previousRelease } from "../../support/releases/release-checkout.ts";
 import { scaled, timeLimit } from "../../support/general/time-limit.ts";
 
-const release = "0b015927";
+const release = previousRelease.commit;
 const place = join(dirname(imageStore), `images-of-test-${process.pid}`);
 const oldCommand = join(place, "release/scripts/provision");
 const current = bootLab();
@@ -32,7 +31,7 @@ nodes:
       filesystems: { /data: { on: { array: safe }, type: ext4 } }
 `;
 
-const stepNames = ["degraded bonds", "image updates", "unchecked parity", "old agents", "head release"];
+const stepNames = ["unchecked parity", "old agents", "head release"];
 let digests = "";
 
 const run = async ({ provision }: BootLab, ...words: string[]) =>
@@ -50,12 +49,6 @@ async function stopHead() {
 async function remainingSteps() {
   const { checks } = JSON.parse((await current.provision("doctor", "--json")).stdout);
   return checks.filter(({ name }) => stepNames.includes(name));
-}
-
-function editConfig(edit) {
-  const document = parseDocument(readFileSync(paths.config, "utf8"));
-  edit(document);
-  writeFileSync(paths.config, String(document));
 }
 
 async function addFile(lab: BootLab, name: string) {
@@ -77,60 +70,38 @@ async function assertUpWithFiles(lab: BootLab) {
   assert.equal(await readFiles(lab), digests);
 }
 
-test("a node with a RAID 5 is upgraded from 0.5.0 by following doctor", timeLimit(3600), async (t) => {
-  await checkOut(release, join(place, "release"));
-  const oldNode = join(place, `release/node_modules/node-linux-${process.arch}/bin/node`);
-  const build = '"$2" build-image debian-13 --image-store "$1" --node-binary "$3"';
-  const { store } = await privateStore("debian-13", await keptStore(release, build, oldCommand, oldNode));
-  writeFileSync(join(place, "cluster.yaml"), cluster);
-  expectSuccess(await old.lab("up", join(place, "cluster.yaml"), "--image-store", store), ["lab up"]);
-  await addFile(old, "file1");
-  assert.ok((await remainingSteps()).some(({ name }) => name === "head release"));
+test(
+  "a node with a RAID 5 is upgraded from the previous release by following doctor",
+  timeLimit(3600),
+  async () => {
+    await checkOut(release, join(place, "release"));
+    const build = '"$2" build-image debian-13 --image-store "$1"';
+    const { store } = await privateStore("debian-13", await keptStore(release, build, oldCommand));
+    writeFileSync(join(place, "cluster.yaml"), cluster);
+    expectSuccess(await old.lab("up", join(place, "cluster.yaml"), "--image-store", store), ["lab up"]);
+    await addFile(old, "file1");
+    assert.ok((await remainingSteps()).some(({ name }) => name === "head release"));
 
-  await stopHead();
-  await startHead(current);
-  let steps = await remainingSteps();
-  assert.deepEqual(
-    steps.map(({ name }) => name),
-    stepNames.slice(0, -1),
-  );
-  await assertUpWithFiles(current);
-  for (let count = 0; steps.length > 0; steps = await remainingSteps()) {
-    const [{ detail, fix }] = steps;
-    t.diagnostic(`${detail}; try: ${fix}`);
-    assert.ok(++count <= 5, `doctor still reports: ${detail}`);
-    const key = /^set (\S+) to true in .*, then restart the head$/.exec(fix)?.[1];
-    if (key !== undefined) {
-      editConfig((document) => document.setIn(key.split("."), true));
-      await stopHead();
-      await startHead(current);
-    } else if (fix.startsWith("wait until")) {
-      await eventually("the check ends", 300, async () => (await remainingSteps()).length === 0 || undefined);
-    } else
-      await run(
-        current,
-        ...fix
-          .replace(/^.*?provision /, "")
-          .replaceAll("'", "")
-          .split(" "),
-      );
-  }
-  await assertUpWithFiles(current);
-  assert.equal(await current.on("n001", "node --version"), process.version);
-  assert.match(await current.on("n001", "dmesg"), /md: md\d+: (?:data-)?check done/);
-  await addFile(current, "file2");
-});
+    await stopHead();
+    await startHead(current);
+    await assertUpWithFiles(current);
+    assert.deepEqual(
+      (await remainingSteps()).map(({ fix }) => fix),
+      ["provision reboot 'n001' --batch 10%"],
+    );
+    await run(current, "reboot", "n001", "--batch", "10%");
+    await assertUpWithFiles(current);
+    assert.deepEqual(await remainingSteps(), []);
+    await addFile(current, "file2");
+  },
+);
 
-test("it goes back to 0.5.0 as the manual says", timeLimit(1200), async () => {
+test("it goes back as the manual says", timeLimit(1200), async () => {
   const backup = (await current.json("list-backups")).backups.find((each) => each.beforeUpgradeTo);
   await stopHead();
-  assert.match((await old.provision("doctor")).stdout, /allowDegradedBonds/);
-  editConfig((document) => document.deleteIn(["health", "allowDegradedBonds"]));
   await run(old, "restore", backup.file);
   await startHead(old);
   await assertUpWithFiles(old);
-  await run(old, "rollback-image", "debian-13");
   await run(old, "reboot", "all", "--batch", "10%");
   await assertUpWithFiles(old);
-  assert.equal(await old.on("n001", "node --version"), "v26.10.0");
 });

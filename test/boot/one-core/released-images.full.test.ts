@@ -11,10 +11,10 @@ import {
   assertRunsJob,
 } from "../../support/images/foreign-node.ts";
 import { keptStore, privateStore } from "../../support/images/private-store.ts";
-import { checkOut } from "../../support/releases/release-checkout.ts";
+import { checkOut, previousRelease } from "../../support/releases/release-checkout.ts";
 import { timeLimit } from "../../support/general/time-limit.ts";
 
-const release = "6fbfaa9";
+const release = previousRelease.commit;
 const place = join(dirname(imageStore), `images-of-test-${process.pid}`);
 const store = ["--image-store", join(place, "store")];
 const rack = bootLab();
@@ -25,7 +25,7 @@ after(async () => {
 });
 
 test(
-  `an image that ${release} has built boots, runs a job and gets a live update`,
+  "an image that the previous release has built boots, runs a job and gets a live update",
   timeLimit(2400),
   async () => {
     await checkOut(release, join(place, "release"));

@@ -29,11 +29,11 @@ export async function startCertifiedAgent(
   const curl = async (...args: string[]): Promise<string> =>
     (await rack.exec(host, ["curl", "-fsS", "-m", "50", ...args])).stdout;
   const script = await curl(`http://10.77.0.1:8080/boot/${host.mac.replaceAll(":", "-")}/script.ipxe`);
-  const { token, request } = await bootWithCurl(curl, script, join(temporaryDirectory(t), "overlay"));
+  const { token, base, request } = await bootWithCurl(curl, script, join(temporaryDirectory(t), "overlay"));
   const ask = (path: string, bearer: string, body?: object): Promise<string> =>
     curl(...request(path, bearer, body));
   const secret = randomBytes(32).toString("hex");
-  await ask(`/node/${name}/credential`, token, {
+  await ask(`${base}/credential`, token, {
     credentialDigest: createHash("sha256").update(secret).digest("hex"),
   });
   const { publicKey, privateKey: key } = generateKeyPairSync("ec", {
@@ -41,16 +41,14 @@ export async function startCertifiedAgent(
     publicKeyEncoding: { type: "spki", format: "pem" },
     privateKeyEncoding: { type: "pkcs8", format: "pem" },
   });
-  const pems = JSON.parse(
-    await ask(`/node/${name}/certificate`, secret, { publicKey }),
-  ) as CertificateResponse;
+  const pems = JSON.parse(await ask(`${base}/certificate`, secret, { publicKey })) as CertificateResponse;
   const claim = readIdentity(new X509Certificate(pems.certificate).subjectAltName) ?? assert.fail();
   const program = join(head, "state/native/bin/mpmake");
   await until("the head's native program", () => existsSync(program));
   const directory = inside?.directory ?? temporaryDirectory(t);
   const [file, socket] = [join(directory, "node.json"), join(directory, "node.sock")];
   const write = async (): Promise<void> => {
-    const membership = JSON.parse(await ask(`/node/${name}/members`, secret)) as Membership;
+    const membership = JSON.parse(await ask(`${base}/members`, secret)) as Membership;
     const own = { ...claim, ...pems, key };
     const content: ClusterFile = {
       own,

@@ -112,8 +112,8 @@ export class FrontendRack {
 
   /** Sends a request of the node's agent to the head. The node must have joined. */
   nodeRequest(node: string, path: string, body?: object, ...words: string[]): Promise<string> {
-    const { token, request } = this.#boots.get(node) ?? assert.fail(`${node} has not joined`);
-    return this.curl(node, ...words, ...request(`/node/${node}/${path}`, token, body));
+    const { token, base, request } = this.#boots.get(node) ?? assert.fail(`${node} has not joined`);
+    return this.curl(node, ...words, ...request(`${base}/${path}`, token, body));
   }
 
   agentSocket(node: string): string {

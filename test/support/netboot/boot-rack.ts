@@ -352,14 +352,22 @@ export async function openBootRack(
   const node = directory.byName("n1");
   if (node === undefined) throw new Error("n1 is missing");
   const authority = (): string => registry.authorityCertificate();
-  /** Sends a request over TLS to a path below /node/, such as `n1/phase`. */
+  /** Sends a request over TLS to a path below /node/, such as `n1/phase`. A node's name stands for its ID. */
   const nodeRequest = (
     path: string,
     bearer: string,
     body?: object | string,
     from?: string,
   ): Promise<Response> =>
-    nodeFetch({ url: `${urls.base}/node/${path}`, authority: authority(), localAddress: from }, bearer, body);
+    nodeFetch(
+      {
+        url: `${urls.base}/node/${path.replace(/^[^/]+/, (name) => String(directory.byName(name)?.id ?? name))}`,
+        authority: authority(),
+        localAddress: from,
+      },
+      bearer,
+      body,
+    );
   /** Returns the boot token that the initrd gets with the public part of an overlay. */
   const tokenFor = async (publicPart: string, name = "n1"): Promise<string> =>
     (await (await nodeRequest(`${name}/overlay`, publicPart.replace("boot=", ""), {})).text()).replace(

@@ -38,8 +38,13 @@ export async function privateOverlay(fromLoader: Uint8Array): Promise<Uint8Array
   return await response.bytes();
 }
 
-/** `request` returns the arguments of curl for a path such as `/node/n1/report`. The request is a POST if it has a body. */
-export type CurlBoot = { token: string; request: (path: string, bearer: string, body?: object) => string[] };
+/** `request` returns the arguments of curl for a path such as `/node/1/report`. The request is a POST if it has a body. */
+export type CurlBoot = {
+  token: string;
+  /** The node's own path, such as `/node/1`. */
+  base: string;
+  request: (path: string, bearer: string, body?: object) => string[];
+};
 
 /**
  * Continues the boot of `script` as its loader and its initrd do, and writes the private part of the overlay to `archive`.
@@ -72,5 +77,5 @@ export async function bootWithCurl(
   ];
   await curl("-f", "-o", archive, "--local-port", "665-1023", ...toHead(`${pathname}/overlay`, bootId, {}));
   const token = /"token": "([0-9a-f.-]+)"/.exec(readFileSync(archive, "latin1"))?.[1];
-  return { token: token ?? assert.fail("the overlay has no boot token"), request: toHead };
+  return { token: token ?? assert.fail("the overlay has no boot token"), base: pathname, request: toHead };
 }

@@ -25,6 +25,7 @@ import type * as HeadClientModule from "../../../agent/session/head-client.ts";
 import type * as SessionModule from "../../../agent/session/session.ts";
 import type * as UpdaterModule from "../../../agent/updates/updater.ts";
 import type { Accounts, User } from "../../../common/accounts.ts";
+import { authorityFileName } from "../../../common/head-tls.ts";
 import type { Membership } from "../../../common/membership.ts";
 import { type InstalledFiles, installedFile } from "../../../common/updates.ts";
 import type { ClusterNode } from "../../../server/state/model/node.ts";
@@ -190,7 +191,7 @@ const haste = 10;
 function startAgent(code: AgentModules, root: string, url: string, reportUrl: string) {
   const configFile = join(root, "etc/provision/agent.json");
   const config = { ...code.loadConfig(configFile), url };
-  const authority = code.authorityOf(configFile);
+  const authority = (): string => readFileSync(join(root, "etc/provision", authorityFileName), "utf8");
   const [head, reports] = [code.connectHead(url, authority), code.connectHead(reportUrl, authority)];
   const members = new code.Members();
   const lines: string[] = [];
@@ -206,6 +207,7 @@ function startAgent(code: AgentModules, root: string, url: string, reportUrl: st
     nowMs,
     say,
   });
+  const responses: HeadClientModule.HeadResponse[] = [];
   const stopping = new AbortController();
   const pending = new Set<Promise<unknown>>();
   const track = (work: Promise<unknown>): void => {
@@ -229,7 +231,9 @@ function startAgent(code: AgentModules, root: string, url: string, reportUrl: st
       exchanged: () => joining.credentialExchanged(),
       reported: (secret, response) => {
         track(joining.reported(secret, response.members));
-        track(updater.announced(response.updates));
+        // The function of the previous release has the credential as its first parameter.
+        track(updater.announced(...[secret, response.updates].slice(-updater.announced.length)));
+        responses.push(response);
       },
       say,
     },
@@ -242,7 +246,7 @@ function startAgent(code: AgentModules, root: string, url: string, reportUrl: st
     head.close();
     reports.close();
   };
-  return { members, lines, updater, stop };
+  return { members, lines, responses, updater, stop };
 }
 
 type RunningNode = {
@@ -281,6 +285,7 @@ export async function openSite(t: TestContext, options: SiteOptions) {
     stateDirectory: join(directory, "state"),
     imageStore: join(directory, "images"),
     sharedDirectory: join(directory, "shared"),
+    ...(options.head !== thisCheckout && { liveUpdates: true }),
   };
   writeFileSync(configFile, JSON.stringify(settings));
   writeSyntheticImage(settings.imageStore, "debian-13", 4096);

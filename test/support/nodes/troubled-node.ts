@@ -3,7 +3,7 @@ import { idleMachine } from "./simulated-agent.ts";
 
 const disk = { bytes: 1e12, rotational: true };
 
-/** A report with each fact, apart from those about storage, that releases before 0.7.0 know only as text. */
+/** A report with the fields that explain a fault, apart from those about storage. */
 export const troubledReport = {
   uptimeSeconds: 60,
   load: idleMachine.load(),

@@ -27,7 +27,7 @@ const textAt = async (url: string): Promise<string> => (await fetch(url)).text()
 async function openHead(t: TestContext, state?: string) {
   const rack = await openBootRack(t, state);
   t.after(rack.close);
-  const url = `${rack.base}/node/n1`;
+  const url = `${rack.base}/node/${rack.node.id}`;
   const secure = connectHead(url, () => rack.registry.authorityCertificate());
   t.after(secure.close);
   const plain = async (path: string, bearer: string): Promise<number> => {
