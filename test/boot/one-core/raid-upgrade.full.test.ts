@@ -31,7 +31,7 @@ nodes:
       filesystems: { /data: { on: { array: safe }, type: ext4 } }
 `;
 
-const stepNames = ["unchecked parity", "old agents", "head release"];
+const stepNames = new Set(["unchecked parity", "old agents", "head release"]);
 let digests = "";
 
 const run = async ({ provision }: BootLab, ...words: string[]) =>
@@ -48,7 +48,7 @@ async function stopHead() {
 
 async function remainingSteps() {
   const { checks } = JSON.parse((await current.provision("doctor", "--json")).stdout);
-  return checks.filter(({ name }) => stepNames.includes(name));
+  return checks.filter(({ name }) => stepNames.has(name));
 }
 
 async function addFile(lab: BootLab, name: string) {

@@ -2,10 +2,10 @@
 import { type Kysely, sql } from "kysely";
 import type { DiskReport, Hardware, StorageRefusal, StorageReport } from "../../../../common/contract.ts";
 import { orUndefined } from "../../../base/lib/errors.ts";
-import { ownKey } from "../../problems/open-problem.ts";
-import type { ProblemRecord } from "../problem-store.ts";
+import { type OpenProblem, ownKey } from "../../problems/open-problem.ts";
 import type { Tables } from "../tables.ts";
 
+type ProblemRecord = Pick<OpenProblem, "key" | "text"> & Partial<OpenProblem>;
 type RemovedReports = { node_hardware?: Hardware; node_storage?: StorageReport };
 
 /** Adds the fields that today's agents send, and gives the stored problems today's keys. A value that cannot be read stays as it is. */
