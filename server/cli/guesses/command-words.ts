@@ -84,6 +84,7 @@ export const commandWords = byWord([
   ["group:join group:assign join assign", joinGroup],
   ["group:leave group:unassign leave unassign ungroup", leaveGroup],
   ["group:default default", "set-group all --setting PATH=VALUE # the group all applies to every node"],
+  ["accept:hardware", "health accept"],
   [
     "adopt enroll accept approve",
     "add-node NAMES --from-discovered # add machines that tried to boot",
