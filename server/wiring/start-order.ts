@@ -1,3 +1,4 @@
+import { every, type Loop } from "../base/os/every.ts";
 import { listenerComponent } from "../admin/api/listener-component.ts";
 import { backupComponent, databaseComponent } from "../admin/schedules/database.ts";
 import { buildByCommand, createImageSchedules } from "../admin/schedules/image-builds.ts";
@@ -64,6 +65,7 @@ export function startOrder(
     // These start before the boot servers, because a node that boots uses them.
     nfs.begin,
     sharedServices(core, servers),
+    isTakeover ? undefined : lateMounts(core, options),
     atStart("loaders", () => makeGrubImages(builtLoaders(config), log)),
     // These react to the events of the boot servers, so they start before those and stop after them.
     bootObservers(core),
@@ -148,6 +150,21 @@ function sharedServices({ config, directory, frontend, log }: Core, { slurm }: S
     asComponent("frontend", frontend, { isShown: () => directory.services().length > 0 }),
     slurm.component,
   ];
+}
+
+/** Restarts a single head when a missing file system appears, as one from a file server can after a boot. NFS gets its exports only at the start. */
+function lateMounts({ config, exportHolders, log }: Core, { restart }: HeadOptions): Component | undefined {
+  if (exportHolders.leftOut.size === 0) return undefined;
+  let loop: Loop | undefined;
+  const check = async (): Promise<void> => {
+    if (await exportHolders.hasReturned(config)) restart?.();
+  };
+  return {
+    name: "late-mounts",
+    start: async () =>
+      void (loop = every({ pauseMs: 2000, log, failure: "cannot check the mounts of the exports" }, check)),
+    stop: async () => loop?.stop(),
+  };
 }
 
 function bootObservers({ directory, tracker, healthDrains, useCases, log }: Core): Step {

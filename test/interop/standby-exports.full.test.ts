@@ -1,8 +1,14 @@
-/** Two heads with NFS-Ganesha, of which only the first has the files of /shared. */
+/** Heads with NFS-Ganesha that lack the files of /shared. */
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
+import { execa } from "execa";
+import { temporaryDirectory } from "../support/general/temporary.ts";
 import { timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
+import { createHeadProcess } from "../support/head/head-process.ts";
+import { createRack } from "../support/network/netns.ts";
 import { createMachines, formPair, type Machine, patientTakeover } from "../support/standby/pair-machines.ts";
 
 const exportsShared = (head: Machine): boolean =>
@@ -34,3 +40,26 @@ test(
     assert.doesNotMatch(await head2.run("status"), /not exported/);
   },
 );
+
+test("a single head leaves out an export whose file system is missing, until that is mounted", async (t) => {
+  const rack = await createRack({ clients: [] });
+  t.after(rack.dispose);
+  const directory = temporaryDirectory(t);
+  const shared = join(directory, "data");
+  mkdirSync(shared);
+  const head = createHeadProcess(rack, directory, { nfsBackend: "ganesha", sharedDirectory: shared });
+  const isExported = (): boolean =>
+    readFileSync(join(directory, "state/nfs/ganesha.conf"), "utf8").includes(shared);
+  const mount = ["mount", "-t", "tmpfs", "tmpfs", shared];
+  // Each start of the head has its own mounts.
+  await head.start({ prefix: ["sh", "-c", `${mount.join(" ")} && exec "$@"`, "sh"] });
+  assert.ok(isExported());
+  await head.stop();
+  await head.start();
+  assert.ok(!isExported());
+  const { pid, problems } = JSON.parse((await head.provision("status", "--json")).stdout);
+  assert.ok(problems.some(({ kind }) => kind === "substitute"));
+  await execa("nsenter", ["--mount", "--target", String(pid), ...mount]);
+  await until("the export", isExported);
+  await head.stop();
+});

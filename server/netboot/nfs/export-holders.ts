@@ -79,7 +79,7 @@ function objection(holders: Holders, head: string, { mounts, isShared: shared }:
   const mount = holders[head];
   if (shared && (mount ?? holders[anyHead]) !== undefined) return undefined;
   if (mount !== undefined)
-    return mounts.includes(mount) ? undefined : `was on ${mount}, which is not mounted`;
+    return mounts.includes(mount) ? undefined : `needs the mount ${mount}, which is missing`;
   return anyHead in holders ? "is not mounted from its file server" : "has its files on another head";
 }
 
@@ -110,23 +110,24 @@ export class ExportHolders {
     const formerId = [before.writer, self].includes(singleHead) ? before.writer : self;
     const renamed = (holders: Holders): Holders =>
       Object.fromEntries(Object.entries(holders).map(([id, mount]) => [id === formerId ? self : id, mount]));
-    const sights = await surveyExports(config);
-    this.#stored = { writer: self, writable: {}, readOnly: {} };
-    for (const { path, access } of exportsIn(config)) {
-      const [kind, sight] = [access === "rw" ? "writable" : "readOnly", sights[path] as Sight] as const;
-      // Each head has its own copy of a read-only directory.
-      const own = kind === "readOnly" ? withHolder({}, self, sight) : {};
-      // Without a record, nodes have last seen the directory of the head that was active before.
-      const first = kind === "writable" && !sight.isShared ? (predecessor ?? self) : self;
-      const holders = { ...own, ...renamed(before[kind][path] ?? { [first]: "/" }) };
-      const reason = objection(holders, self, sight);
-      const isKept = reason === undefined || sight.isAccepted;
-      this.#stored[kind][path] = isKept
-        ? withHolder(reason === undefined ? holders : {}, self, sight)
-        : holders;
-      if (!isKept) this.leftOut.set(path, `${path} ${reason}`);
+    const carried = (records: Stored["writable"]): Stored["writable"] =>
+      Object.fromEntries(Object.entries(records).map(([path, holders]) => [path, renamed(holders)]));
+    this.#stored = { writer: self, writable: carried(before.writable), readOnly: carried(before.readOnly) };
+    for (const { path, records, holders, sight, reason } of await this.#judge(config, predecessor)) {
+      if (reason === undefined || sight.isAccepted)
+        records[path] = withHolder(reason === undefined ? holders : {}, self, sight);
+      else {
+        records[path] = holders;
+        this.leftOut.set(path, `${path} ${reason}`);
+      }
     }
     if (await this.#save()) rmSync(acceptanceFile(config), { force: true });
+  }
+
+  /** Returns true if the file system of a directory that was left out has been mounted since. */
+  async hasReturned(config: Config): Promise<boolean> {
+    const verdicts = this.leftOut.size === 0 ? [] : await this.#judge(config);
+    return verdicts.some(({ path, reason }) => this.leftOut.has(path) && reason === undefined);
   }
 
   /** Records what the active head and the standby see of the writable exports of the next configuration. */
@@ -160,6 +161,22 @@ export class ExportHolders {
         ? objection(holders, other, sight) !== undefined
         : !(other in holders || anyHead in holders);
       return isLost ? path : [];
+    });
+  }
+
+  async #judge(config: Config, predecessor?: string) {
+    const sights = await surveyExports(config);
+    const { writer: self, writable, readOnly } = this.#stored;
+    return exportsIn(config).map(({ path, access }) => {
+      const found = sights[path] as Sight;
+      // Each head may have its own copy of a read-only directory.
+      const [records, sight] =
+        access === "rw" ? [writable, found] : [readOnly, { ...found, isShared: false }];
+      // Without a record, nodes have last seen the directory of the head that was active before.
+      const first = found.isShared ? self : (predecessor ?? self);
+      const holders =
+        access === "rw" ? (records[path] ?? { [first]: "/" }) : { [self]: "/", ...records[path] };
+      return { path, records, holders, sight, reason: objection(holders, self, sight) };
     });
   }
 

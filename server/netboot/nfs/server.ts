@@ -190,7 +190,7 @@ class Server {
       text === undefined ? [] : [{ kind: "exports", subject, text }],
     );
     const { config, leftOut = new Map<string, string>() } = this.#options;
-    const remedy = `mount it and restart the head, or hand over to the head that has the files; to export the present directory instead, run touch ${acceptanceFile(config)} before this head next starts to serve`;
+    const remedy = `mount it, or hand over to the head that has the files; to export the present directory instead, run touch ${acceptanceFile(config)} on this head, then restart it or hand over to it`;
     for (const [subject, reason] of leftOut)
       problems.push({ kind: "substitute", subject, text: `not exported: ${reason}`, remedy });
     const unconfined = running?.backend === "ganesha" && isUnconfined(status, this.exports, this.#directory);

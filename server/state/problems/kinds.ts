@@ -257,7 +257,7 @@ export const headKinds = {
   substitute: {
     meaning:
       "The head leaves out an export, because its file system is not mounted or another head has its files",
-    remedy: "mount it and restart the head, or hand over to the head that has the files",
+    remedy: "mount it, or hand over to the head that has the files",
     level: "notice",
     check: "exports",
   },

@@ -1,5 +1,6 @@
 import { createServer } from "node:net";
 import { peerPort } from "../../../common/membership.ts";
+import { defaultApiPort } from "../../state/config/api-schema.ts";
 import type { Config } from "../../state/config/config.ts";
 import { errnoOf, messageOf } from "../../base/lib/errors.ts";
 import { type Endpoint, endpointsOverlap } from "../../state/model/http-service.ts";
@@ -22,7 +23,7 @@ export async function listenError(
     { port: head.ports.nfs, use: "NFS (ports.nfs)" },
     { port: peerPort, use: "its agent" },
     {
-      port: head.api.enabled ? (head.api.port ?? 0) : 0,
+      port: head.api.enabled ? (head.api.port ?? defaultApiPort) : 0,
       address: head.api.address,
       use: "its API (api.port)",
     },

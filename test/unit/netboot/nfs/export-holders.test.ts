@@ -79,6 +79,6 @@ test("a mount point is not exported in place of its file system", async (t) => {
   });
   assert.equal(
     await leftOut(undefined, undefined, { ...config, exports: [data] }),
-    `${path} is not mounted from its file server,${data.path} was on ${data.path}, which is not mounted`,
+    `${path} is not mounted from its file server,${data.path} needs the mount ${data.path}, which is missing`,
   );
 });
