@@ -1,5 +1,6 @@
 /** The cluster membership that the head sends to the agents. Part of the contract (contract.ts). */
 
+import { hash } from "node:crypto";
 import type { ProcessorArchitecture } from "./architecture.ts";
 
 /** What each user of the cluster may do: `uids` may start jobs; 0 only where `rootJobs` of a member allows it. */
@@ -62,22 +63,33 @@ export type MemberListDelta = Pick<Membership, "keys"> & {
 };
 
 /**
- * Returns the text that deltas apply to. It has no keys, because a delta may repeat any part of it. The boots are apart from the members,
- * because all can change between two versions.
+ * Returns the text that deltas apply to. It has only a digest of the keys, because a delta may repeat any part of it. The boots are
+ * apart from the members, because all can change between two versions.
  */
-export function memberListText({ keys: _keys, members, ...rest }: Membership): string {
+export function memberListText({ keys, members, ...rest }: Membership): string {
   const withoutBoots = members.map(({ boot: _boot, ...member }) => member);
-  return JSON.stringify([{ ...rest, members: withoutBoots }, members.map(({ boot }) => boot)]);
+  return JSON.stringify([
+    { ...rest, members: withoutBoots },
+    members.map(({ boot }) => boot),
+    keysDigest(keys),
+  ]);
 }
 
+function keysDigest(keys: readonly ClusterKey[]): string {
+  return hash("sha256", JSON.stringify(keys));
+}
+
+/** Returns undefined if the list has other keys than `keys`. */
 export function parseMemberList(
   text: string,
   { keys, boots: laterBoots }: Omit<MemberListDelta, "delta">,
-): Membership {
-  const [list, boots] = JSON.parse(text) as [
+): Membership | undefined {
+  const [list, boots, digest] = JSON.parse(text) as [
     Omit<Membership, "members" | "keys"> & { members: Member[] },
     number[],
+    string,
   ];
+  if (digest !== keysDigest(keys)) return undefined;
   const later = new Map(laterBoots);
   const members = list.members.map((member, at) =>
     Object.assign(member, { boot: later.get(member.id) ?? boots[at] ?? 0 }),

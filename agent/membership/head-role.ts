@@ -1,4 +1,4 @@
-// The messages between a head and its own agent, as one JSON object per line. After an upgrade, a head serves the agent of an earlier
+// The messages between a head and its own agent, as one JSON object per line. After an upgrade, a head serves the agent of the previous
 // release until its jobs have ended, so a message may gain fields but must not lose any.
 import { X509Certificate } from "node:crypto";
 import { createInterface } from "node:readline";

@@ -25,7 +25,8 @@ export class MemberListClient {
   ): Membership | undefined {
     const text = applyDelta(delta, this.#last?.text);
     if (text === undefined) return undefined;
-    this.#last = { digest: resultDigest(delta), text, keys };
-    return parseMemberList(text.toString(), { keys, boots });
+    const list = parseMemberList(text.toString(), { keys, boots });
+    if (list !== undefined) this.#last = { digest: resultDigest(delta), text, keys };
+    return list;
   }
 }

@@ -28,13 +28,8 @@ export class SharedMemberList {
     const digest = resultDigest(delta);
     const list = results.getOrInsertComputed(`${this.#last?.digest} ${digest} ${delta.length}`, () => {
       const text = applyDelta(delta, this.#last?.text);
-      return (
-        text && {
-          digest,
-          text,
-          membership: parseMemberList(text.toString(), { keys: this.#keys, boots: [] }),
-        }
-      );
+      const membership = text && parseMemberList(text.toString(), { keys: this.#keys, boots: [] });
+      return membership && { digest, text, membership };
     });
     this.#last = list ?? this.#last;
     return list && { ...list.membership, members: [] };

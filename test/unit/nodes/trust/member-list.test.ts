@@ -92,6 +92,17 @@ test("the delta for a heartbeat never contains a gossip key", async () => {
   assert.equal(await head.deltaFrom("1", 0), undefined);
 });
 
+test("an agent that has missed a new gossip key does not apply the delta of a heartbeat", async () => {
+  const registry = largeRegistry();
+  const [head, client] = [new MemberList(registry), new MemberListClient()];
+  await client.fetch(async () => JSON.parse(String(await head.since("", 0))));
+  registry.keys[0] = { id: 2, key: "cd".repeat(32) };
+  registry.counts.version += 1;
+  await head.since("", 0);
+  registry.drain(7);
+  assert.equal(client.apply((await head.deltaFrom("1", 0)) as Buffer), undefined);
+});
+
 test("an agent that requests no delta gets the whole list with the newest boots", async () => {
   const registry = largeRegistry();
   const head = new MemberList(registry);
