@@ -5,7 +5,7 @@ import { execa } from "execa";
 import { setUpBmc } from "../../agent/hardware/bmc-setup.ts";
 import type { IpmiLink } from "../../agent/hardware/ipmi-device.ts";
 import { messageOf } from "../../common/errors.ts";
-import type { BmcTask } from "../../common/tasks.ts";
+import { type BmcTask, taskKinds } from "../../common/tasks.ts";
 import { monotonicClock } from "../../server/base/lib/clock.ts";
 import { silentLog } from "../../server/base/lib/log.ts";
 import { loadConfig } from "../../server/state/config/load.ts";
@@ -173,8 +173,8 @@ async function scene(t: TestContext) {
     };
     const nextTask = async () => {
       await advance();
-      await until("a task", () => nodeReports.task(node(), true) !== undefined);
-      return nodeReports.task(node(), true) as { id: string; task: BmcTask };
+      await until("a task", () => nodeReports.task(node(), { kinds: taskKinds }) !== undefined);
+      return nodeReports.task(node(), { kinds: taskKinds }) as { id: string; task: BmcTask };
     };
     return {
       core,

@@ -206,7 +206,7 @@ test("speed tests omit busy nodes, exclude a second check, and end when the call
   const waiting = () =>
     directory
       .nodes()
-      .filter((node) => useCases.nodeReports.task(node, false, { kinds: taskKinds }))
+      .filter((node) => useCases.nodeReports.task(node, { kinds: taskKinds }))
       .map(({ name }) => name);
   assert.equal((await check(head, "--no-speed-tests")).speedTests, false);
   const caller = new AbortController();
@@ -247,8 +247,8 @@ test("a wrong standby cable is a finding, and an agent that lacks the test is no
   const [current, older] = directory.nodes();
   const checked = check(head, "--no-speed-tests");
   await until("the nodes have their tasks", () => tasks.has(older.id));
-  assert.equal(tasks.fetch(older, true, { kinds: ["compute"] }), undefined);
-  const { id, task } = tasks.fetch(current, true, { kinds: ["cables"] });
+  assert.equal(tasks.fetch(older, { kinds: ["compute"] }), undefined);
+  const { id, task } = tasks.fetch(current, { kinds: ["cables"] });
   assert.deepEqual(task.bonds, [{ name: "x", nics: ["a", "b"], vlans: [7] }]);
   const cables = [
     { bond: "x", nic: "a", state: "ok" },
