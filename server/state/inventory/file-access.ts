@@ -70,16 +70,19 @@ export function sourceKeyOf({ content, template, link }: NodeFile, siteFiles: Si
   return typeof content === "object" ? content.base64 : (content ?? `link ${link}`);
 }
 
-/** Returns the kind of the well-known secret that an entry holds, in its content or in its template. */
-export function heldSecret(
-  path: string,
-  { content, template }: NodeFile,
-  siteFiles: SiteFiles,
-): string | undefined {
-  const entry = template === undefined ? undefined : siteFiles.get(templatePath(template));
-  // Only the path can identify a secret whose template is missing.
-  const source: FileContent | undefined = entry ? contentOf(bytesOf(entry)) : (content ?? template);
-  return source === undefined ? undefined : secretKindOf(path, source);
+/** Returns a function that gives the kind of the well-known secret in an entry's content or template. It examines each source once. */
+export function secretFinder(siteFiles: SiteFiles): (path: string, file: NodeFile) => string | undefined {
+  const known = new Map<string, Map<string, string | undefined>>();
+  const kindOf = (path: string, { content, template }: NodeFile): string | undefined => {
+    const entry = template === undefined ? undefined : siteFiles.get(templatePath(template));
+    // Only the path can identify a secret whose template is missing.
+    const source: FileContent | undefined = entry ? contentOf(bytesOf(entry)) : (content ?? template);
+    return source === undefined ? undefined : secretKindOf(path, source);
+  };
+  return (path, file) =>
+    known
+      .getOrInsertComputed(path, () => new Map())
+      .getOrInsertComputed(sourceKeyOf(file, siteFiles), () => kindOf(path, file));
 }
 
 /** Returns true if an entry leaves it open whether its file is secret, and all users of a node can read that. */
@@ -113,6 +116,7 @@ export function secretMarker(
   const stored = withAllTemplates(directory, site);
   const proposed = { lineage, siteFiles: withOwnTemplates(siteFiles, site) };
   const wasOpen = storedFiles(stored, isOpen);
+  const [secretIn, storedSecretIn] = [secretFinder(proposed.siteFiles), secretFinder(stored.siteFiles())];
   const secrets = new Map<object, [string, NodeFile][]>();
   const results = new Map<Settings, Map<string, Settings>>();
   const inherited = ({ groups = [], settings }: Inheriting, lineages: Pick<Directory, "lineage">): Files =>
@@ -122,16 +126,14 @@ export function secretMarker(
     if (settings?.files === undefined) return after;
     const unmarked = secrets.getOrInsertComputed(settings.files, () =>
       Object.entries(settings.files ?? {}).flatMap(([path, file]): [string, NodeFile][] =>
-        file !== null && isOpen(path, file) && heldSecret(path, file, proposed.siteFiles) !== undefined
-          ? [[path, file]]
-          : [],
+        file !== null && isOpen(path, file) && secretIn(path, file) !== undefined ? [[path, file]] : [],
       ),
     );
     if (unmarked.length === 0) return after;
     const [now, former] = [inherited(after, proposed), inherited(before ?? {}, stored)];
     const marked = unmarked.filter(([path, file]) => {
       const [{ secret, mode } = {}, old = {}] = [now[path], former[path]];
-      const replacesReadable = isOpen(path, old) && heldSecret(path, old, stored.siteFiles()) !== undefined;
+      const replacesReadable = isOpen(path, old) && storedSecretIn(path, old) !== undefined;
       if (secret !== undefined || mode !== undefined) return false;
       if (replacesReadable && before?.settings?.files?.[path]) return false;
       return !wasOpen(path, sourceKeyOf(file, proposed.siteFiles));
@@ -153,11 +155,12 @@ export function secretMarker(
 
 /** Returns the well-known secrets that all users of these nodes can read, although no entry states that. */
 export function readableSecrets(directory: Directory): { path: string; kind: string; nodes: string[] }[] {
+  const secretIn = secretFinder(directory.siteFiles());
   const found = new Map<string, { path: string; kind: string; nodes: string[] }>();
   for (const [files, nodes] of Map.groupBy(directory.nodes(), (node) => filesOf(node, directory)))
     for (const [path, file] of Object.entries(files)) {
       if (file.mode !== undefined || !isOpen(path, file)) continue;
-      const kind = heldSecret(path, file, directory.siteFiles());
+      const kind = secretIn(path, file);
       if (kind === undefined) continue;
       for (const { name } of nodes) found.getOrInsert(path, { path, kind, nodes: [] }).nodes.push(name);
     }

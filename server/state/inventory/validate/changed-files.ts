@@ -10,11 +10,11 @@ import {
   fileInventoryOf,
   type Files,
   filesOf,
-  heldSecret,
   type Holder,
   holdersOf,
   isOpen,
   memberOf,
+  secretFinder,
   sourceKeyOf,
   storedFiles,
 } from "../file-access.ts";
@@ -111,12 +111,12 @@ function widened(
   if (open.length === 0) return [];
   const { siteFiles } = proposed;
   const wasOpen = storedFiles(stored, isOpen);
+  const [secretIn, storedSecretIn] = [secretFinder(siteFiles), secretFinder(stored.siteFiles())];
   const originalOf = secretOriginals(stored, proposed);
   const suspectsAt = Map.groupBy(suspects, ({ path }) => path);
   const reasonOf = ({ path, file, key, old }: ChangedFile): string | undefined => {
-    const kind = heldSecret(path, file, siteFiles);
-    const replacesReadable =
-      old && isOpen(path, old) && heldSecret(path, old, stored.siteFiles()) !== undefined;
+    const kind = secretIn(path, file);
+    const replacesReadable = old && isOpen(path, old) && storedSecretIn(path, old) !== undefined;
     if (replacesReadable && file.mode !== undefined) return undefined;
     if (kind !== undefined) return `holds ${kind}`;
     const suspect = suspectsAt
