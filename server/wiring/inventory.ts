@@ -8,6 +8,8 @@ import type { LiveDirectory } from "../state/inventory/live-directory.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
 import type { Ipv4 } from "../base/lib/ipv4.ts";
 import type { Mac } from "../base/lib/mac.ts";
+import type { ClusterNode } from "../state/model/node.ts";
+import { mayBeRunning } from "../state/model/root-readers.ts";
 import { isOff } from "../state/model/phase.ts";
 import { generateSshHostKey } from "../nodes/overlay/files/ssh-host-key.ts";
 import { newImageConflicts } from "../nodes/overlay/image-conflicts.ts";
@@ -44,6 +46,13 @@ export function createInventory(deps: Deps): Inventory {
   const { catalog, config, directory, nodeFiles, slurm, tracker } = deps;
   const defaultImage = config.image;
   const programChecks = new ProgramChecks({ directory, catalog, defaultImage, nodeFiles });
+  const slurmDeps = {
+    cluster: slurm,
+    directory,
+    catalog,
+    supervisor: () => deps.running()?.slurm,
+    mayBeRunning: (node: ClusterNode) => mayBeRunning(tracker.stateOf(node), clock.nowMs()),
+  };
   return new Inventory({
     store: deps.nodeStore,
     removedMachines: deps.removedMachines,
@@ -60,7 +69,7 @@ export function createInventory(deps: Deps): Inventory {
       return [...conflicts, ...(await programChecks.errors(nodes, proposed, warn))];
     },
     storedFileErrors: () => programChecks.storedErrors(),
-    checkServers: (proposed) => checkSlurmInventory({ cluster: slurm, directory, catalog }, proposed),
+    checkServers: (proposed) => checkSlurmInventory(slurmDeps, proposed),
     isUp: (node) => tracker.stateOf(node).phase === "up",
     probeAddresses: (ips) => probeAddresses(config, ips),
     view: createView(deps),

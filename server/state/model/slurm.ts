@@ -36,6 +36,10 @@ export type SlurmSetup = SlurmOptions & {
   controller?: string;
   /** Absent until the head's controller has responded once. */
   pinned?: PinnedImages;
+  /** A job ID that the head's controller has not reached. */
+  unusedJobId?: number;
+  /** The ID at which the queue has started, if it has replaced a lost one. */
+  firstJobId?: number;
 };
 
 /** The reason for which a node was out of service in Slurm, and whether Provision had set it. */

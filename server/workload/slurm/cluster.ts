@@ -64,8 +64,8 @@ export class SlurmCluster {
   confError: string | undefined;
   /** Describes the nodes that do not get the GPUs which their settings state. */
   gpuProblems: readonly string[] = [];
-  /** True while `slurm disable` removes the settings of all nodes, when the controller's needs no longer matter. */
-  isBeingDisabled = false;
+  /** The IDs of the nodes that `slurm disable` is removing, whose jobs it has dealt with. With `all`, the controller's needs no longer matter. */
+  beingDisabled: ReadonlySet<number> | "all" | undefined;
   readonly #deps: SlurmClusterDeps;
   readonly #inOrder = pLimit(1);
   #setup: SlurmSetup | undefined;
@@ -224,7 +224,11 @@ export class SlurmCluster {
   async render(
     members: readonly ClusterNode[],
     site: Site,
-    { hasPmix, hasAccounting }: { hasPmix: boolean; hasAccounting: boolean },
+    {
+      hasPmix,
+      hasAccounting,
+      drainsMain,
+    }: { hasPmix: boolean; hasAccounting: boolean; drainsMain?: boolean },
   ): Promise<Pick<LastGood, "conf" | "generated" | "hasAccounting">> {
     const { config, directory, hardwareOf, acceptedGpus } = this.#deps;
     const hardware = await hardwareOf(members.map(({ id }) => id));
@@ -252,10 +256,11 @@ export class SlurmCluster {
       return { ...described, parameters: parametersWithGpus(withGpus) };
     });
     this.gpuProblems = gresProblems(gpuNodes);
-    const { enforceLimits = false, restrictLogins, powerOffIdleSeconds = 0 } = this.#setup ?? {};
+    const { enforceLimits = false, restrictLogins, powerOffIdleSeconds = 0, firstJobId } = this.#setup ?? {};
     const options = {
       accountingHost: hasAccounting ? this.head.address : undefined,
       restrictsLogins: restrictLogins,
+      firstJobId,
       powerSaving:
         powerOffIdleSeconds === 0
           ? undefined
@@ -273,6 +278,7 @@ export class SlurmCluster {
       nodes,
       site: isolatedConf(config.isolation, site.conf).conf,
       hasPmix,
+      drainsMain,
       options,
     });
     return { conf, generated, hasAccounting };

@@ -6,15 +6,21 @@ export type ConfOptions = {
   /** The address of the head's slurmdbd. */
   accountingHost?: string | undefined;
   restrictsLogins?: boolean | undefined;
+  firstJobId?: number | undefined;
   /** `keptOn` has the names of the nodes that must not be powered off. */
   powerSaving?: { idleSeconds: number; keptOn: readonly string[] } | undefined;
 };
 
+const defaultMaxJobId = 67_043_328;
+
 /** Returns the defaults of slurm.conf(5) that the options need. `site` has the site's own settings. */
 export function optionDefaults(options: ConfOptions, site: Pairs): Record<string, string | number> {
-  const { accountingHost, powerSaving } = options;
+  const { accountingHost, powerSaving, firstJobId } = options;
   const usesCgroups = (site.get("proctracktype") ?? "cgroup").includes("cgroup");
+  // Slurm returns to the first ID after the last, so at least half of the IDs must remain.
+  const hasSpareIds = 2 * (firstJobId ?? 0) < Number(site.get("maxjobid") ?? defaultMaxJobId);
   return {
+    ...(firstJobId !== undefined && hasSpareIds && { FirstJobId: firstJobId }),
     ...(accountingHost !== undefined && {
       AccountingStorageType: "accounting_storage/slurmdbd",
       AccountingStorageHost: accountingHost,

@@ -1,13 +1,14 @@
 import { existsSync } from "node:fs";
 import { reconcile } from "../../base/lib/reconcile.ts";
 import type { SlurmSetup } from "../../state/model/slurm.ts";
-import { syntaxError } from "./client.ts";
+import { type RunSlurm, syntaxError } from "./client.ts";
 import type { SlurmCluster } from "./cluster.ts";
 import type { ControllerInput } from "./controller.ts";
 import { lastGoodSite, readLastGood } from "./last-good.ts";
+import { unfinishedJobs } from "./queries.ts";
 import type { SlurmRoster } from "./roster.ts";
 import type { Site } from "./site.ts";
-import { reservedKeysIn } from "./slurm-conf.ts";
+import { generatedMain, reservedKeysIn } from "./slurm-conf.ts";
 import type { Source } from "./source.ts";
 
 type Deps = {
@@ -21,9 +22,14 @@ type Deps = {
 /** The configuration to apply. If it is not the one that the site and the inventory describe, `error` is the reason. */
 export type Wanted = { input: ControllerInput; error?: string };
 
+const mainIntervalMs = 10_000;
+
 /** Chooses the configuration of the head's controller, and the ones to go back to if it does not start. */
 export class ControllerConfigurations {
   readonly #deps: Deps;
+  /** The running configuration in which the draining partition `main` was found empty. */
+  #withEmptyMain: ControllerInput | undefined;
+  #mainDueMs = 0;
 
   /** Returns the same result until one of its inputs changes. */
   readonly wanted = reconcile({
@@ -33,12 +39,22 @@ export class ControllerConfigurations {
       source,
       site,
       this.#deps.usesAccounting(),
+      this.#withEmptyMain,
     ],
     run: (setup, source, site) => this.#firstThatParses(setup, source, site),
   });
 
   constructor(deps: Deps) {
     this.#deps = deps;
+  }
+
+  /** Lets the next configuration leave out the draining partition `main` once it has no jobs. */
+  async followMain(run: RunSlurm, nowMs: number): Promise<void> {
+    const running = this.#deps.running();
+    if (running === undefined || nowMs < this.#mainDueMs) return;
+    this.#mainDueMs = nowMs + mainIntervalMs;
+    if (generatedMain(running) === "draining" && (await unfinishedJobs(run, "main")).length === 0)
+      this.#withEmptyMain = running;
   }
 
   /** Finds syntax errors without a restart of the controller. `site` is a text if the site's files cannot be read. */
@@ -86,7 +102,10 @@ export class ControllerConfigurations {
     site: Site,
   ): Promise<ControllerInput> {
     const { nodes } = this.#deps.roster.members();
+    const former = this.#deps.running() ?? readLastGood(this.#deps.cluster.layout);
     const uses = {
+      drainsMain:
+        former !== undefined && former !== this.#withEmptyMain && generatedMain(former) !== undefined,
       hasPmix: this.#deps.roster.source()?.hasPmix === true,
       hasAccounting: this.#deps.usesAccounting(),
     };

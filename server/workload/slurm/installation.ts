@@ -92,6 +92,9 @@ const packagings = {
 /** This package adds EPEL, which has Slurm for Enterprise Linux. images/packages/dnf.sh enables CRB with it. */
 const epel = "epel-release";
 
+/** Without PMIx, each task of an Open MPI program runs alone. The Slurm packages of Debian 13, EPEL and Fedora depend on it. */
+const pmix = "libpmix-dev";
+
 /** Returns true if an image has all of Slurm's programs, wherever they came from. */
 export function hasSlurm({ root }: ImageVersion): boolean {
   return missingParts(root, ["base"]).length === 0;
@@ -111,13 +114,20 @@ export function missingSlurmPackages(
   if (image === undefined) return [...new Set(missing.map((part) => packagings.debian[part]))];
   const installed = Object.keys(manifestOf(image)?.packages ?? {});
   const packaging = packagingOf(image.root, installed);
+  const { ids, name } = distributionOf(new Tree(image.root));
   // An image that has a part of Slurm already has a repository for the rest.
   const needsEpel =
     packaging === packagings.rpm &&
     missing.includes("commands") &&
     !installed.includes(epel) &&
-    distributionOf(new Tree(image.root)).ids.includes("rhel");
-  return [...(needsEpel ? [epel] : []), ...new Set(missing.map((part) => packaging[part]))];
+    ids.includes("rhel");
+  const needsPmix =
+    packaging === packagings.debian &&
+    missing.includes("node") &&
+    !installed.includes(pmix) &&
+    (ids.includes("ubuntu") || name.includes("bookworm"));
+  const packages = new Set(missing.map((part) => packaging[part]));
+  return [...(needsEpel ? [epel] : []), ...packages, ...(needsPmix ? [pmix] : [])];
 }
 
 /** Returns those of the packages added to an image that are there for Slurm. EPEL stays if another package may come from it. */
@@ -129,6 +139,7 @@ export function slurmPackagesAmong(added: readonly string[]): string[] {
       ...(added.includes(ofSlurm.slurmdbd) ? [databaseServer, databaseClient, databaseUpgrade] : []),
     ]),
   );
+  if (added.includes(packagings.debian.node)) known.add(pmix);
   const found = added.filter((name) => known.has(name));
   const isOnlyForSlurm = found.length > 0 && added.every((name) => name === epel || known.has(name));
   return isOnlyForSlurm ? [...added] : found;

@@ -9,20 +9,29 @@ import { effectiveSettings } from "../../state/model/settings/effective.ts";
 import { syntaxError } from "./client.ts";
 import type { SlurmCluster } from "./cluster.ts";
 import { expandHostList, isDefaultsName, parseConf } from "./conf-syntax.ts";
+import { checkNoJobs } from "./job-check.ts";
 import { lastGoodSite } from "./last-good.ts";
 import { findPinned, headImages } from "./pinned-images.ts";
 import { slurmConf } from "./slurm-conf.ts";
+import type { SlurmSupervisor } from "./supervisor.ts";
 
-type Deps = { cluster: SlurmCluster; directory: Directory; catalog: ImageCatalog };
+type Deps = {
+  cluster: SlurmCluster;
+  directory: Directory;
+  catalog: ImageCatalog;
+  /** Returns undefined if no head is running. */
+  supervisor: () => SlurmSupervisor | undefined;
+  mayBeRunning: (node: ClusterNode) => boolean;
+};
 
 /**
- * Refuses an inventory with which the controller or a Slurm node would not start. It looks only at what differs from the present
- * inventory, so that an existing problem blocks no other change.
+ * Refuses an inventory with which the controller or a Slurm node would not start, or which would end jobs. It looks only at what
+ * differs from the present inventory, so that an existing problem blocks no other change.
  * @throws AppError("conflict")
  */
 export async function checkSlurmInventory(deps: Deps, propose: () => Directory): Promise<void> {
   const { cluster, directory } = deps;
-  if (cluster.setup === undefined || cluster.isBeingDisabled) return;
+  if (cluster.setup === undefined || cluster.beingDisabled === "all") return;
   const proposed = propose();
   const isBlockedIn = (node: ClusterNode | undefined, each: Directory): boolean =>
     node !== undefined &&
@@ -32,6 +41,7 @@ export async function checkSlurmInventory(deps: Deps, propose: () => Directory):
     .nodes()
     .filter((node) => isBlockedIn(node, proposed) && !isBlockedIn(directory.byId(node.id), directory));
   checkDirectories(blocked, proposed);
+  await checkJobs(deps, proposed);
   if (!cluster.runsController) return;
   const enabledIn = (each: Directory): ClusterNode[] =>
     each.nodes().filter((node) => cluster.roleOf(node, each) === "compute");
@@ -43,6 +53,24 @@ export async function checkSlurmInventory(deps: Deps, propose: () => Directory):
   const known = new Set(before.flatMap((node) => parametersOf(node, directory)));
   const unknown = new Set(after.flatMap((node) => parametersOf(node, proposed))).difference(known);
   if (unknown.size > 0) await checkParameters(deps, [...unknown]);
+}
+
+/** Slurm ends the jobs of a node that leaves it or gets another name. The removal of a running node must be forced anyway. */
+async function checkJobs(
+  { cluster, directory, supervisor, mayBeRunning }: Deps,
+  proposed: Directory,
+): Promise<void> {
+  const { beingDisabled } = cluster;
+  const leaving = directory.nodes().filter((node) => {
+    const next = proposed.byId(node.id);
+    if (next === undefined || !mayBeRunning(node) || !cluster.isMember(node)) return false;
+    if (beingDisabled === "all" || beingDisabled?.has(node.id) === true) return false;
+    return (
+      cluster.roleOf(next, proposed) !== "compute" || (cluster.runsController && next.name !== node.name)
+    );
+  });
+  const override = `first run provision slurm disable ${namesOf(leaving)} --discard-jobs`;
+  await checkNoJobs(supervisor(), { nodes: () => leaving, override });
 }
 
 /** Returns a warning if Slurm nodes have a group as a feature, for a change that takes the group's name away. */

@@ -3,8 +3,6 @@ import { resolveInside } from "../../nodes/image/foreign-tree.ts";
 import { architectureNames, type ImageArchitecture } from "../../state/model/image-architecture.ts";
 import { libraryDirectories, pluginDirectories, type SlurmImageRoot } from "./installation.ts";
 
-const libraryName = "libpmix.so.2";
-
 /** `file` is the library on the head. `fixedPath` is set if Slurm's plugin opens it by this absolute path in the image. */
 export type Pmix = { file: string; fixedPath?: string };
 
@@ -14,8 +12,11 @@ export function findPmix({ root, architecture }: SlurmImageRoot): Pmix | undefin
     (directory) => resolveInside(root, `${directory}/mpi_pmix.so`) ?? [],
   );
   if (plugin === undefined) return undefined;
+  const code = readFileSync(plugin, "latin1");
+  // Earlier releases of Slurm open the library by the name that only its development package has.
+  const libraryName = code.includes("libpmix.so\0") ? "libpmix.so" : "libpmix.so.2";
   // A plugin that was built with a directory for the library has it as a string constant (PMIXP_LIBPATH in mpi_pmix.c).
-  const constants: string[] = readFileSync(plugin, "latin1").match(/(?<=\0)(?:\/[\w.+-]+)+\/?(?=\0)/g) ?? [];
+  const constants: string[] = code.match(/(?<=\0)(?:\/[\w.+-]+)+\/?(?=\0)/g) ?? [];
   for (const directory of [...constants, ...libraryDirectories(architecture)]) {
     const path = `${directory}/${libraryName}`;
     const file = resolveInside(root, path);

@@ -32,12 +32,20 @@ export async function nodeComments(run: RunSlurm): Promise<Map<string, string>> 
   return new Map(rows.map(([name = "", ...rest]) => [name, rest.join("|").replace(/^\(null\)$/, "")]));
 }
 
-/** Returns the jobs that have not finished. */
-export async function unfinishedJobs(run: RunSlurm): Promise<SlurmJob[]> {
+/** Returns the jobs that have not finished, in all partitions or in one. */
+export async function unfinishedJobs(run: RunSlurm, partition?: string): Promise<SlurmJob[]> {
   const states = "PENDING,CONFIGURING,RUNNING,SUSPENDED,STOPPED,COMPLETING";
   // One element of an array has the array's own ID in %A, and scancel takes that ID for all elements.
-  const rows = rowsOf(await run("squeue", "--noheader", "--all", `--states=${states}`, "--format=%i|%N"));
+  const filter = partition === undefined ? [] : [`--partition=${partition}`];
+  const rows = rowsOf(
+    await run("squeue", "--noheader", "--all", `--states=${states}`, "--format=%i|%N", ...filter),
+  );
   return rows.map(([id = "", nodes = ""]) => ({ id, nodes: nodes === "" ? [] : expandHostList(nodes) }));
+}
+
+export async function nextJobId(run: RunSlurm): Promise<number | undefined> {
+  const digits = /^NEXT_JOB_ID\s*= (\d+)$/m.exec(await run("scontrol", "show", "config"))?.[1];
+  return digits === undefined ? undefined : Number(digits);
 }
 
 /** Returns true if the accounting database has the cluster that this slurm.conf describes. */

@@ -24,6 +24,7 @@ import {
 } from "./controller.ts";
 import { DuplicateLaunches } from "./duplicate-launches.ts";
 import { ExternalController } from "./external/controller.ts";
+import { JobIds } from "./job-ids.ts";
 import { readLastGood, saveLastGood } from "./last-good.ts";
 import { describeController } from "./pinned-images.ts";
 import { PowerSaving, type SwitchPower } from "./power-saving.ts";
@@ -68,6 +69,7 @@ export class SlurmSupervisor {
   readonly powerSaving: PowerSaving;
   readonly #repair: QueueRepair;
   readonly #duplicates: DuplicateLaunches;
+  readonly #jobIds: JobIds;
   readonly #deps: SupervisorDeps;
   readonly #roster: SlurmRoster;
   readonly #configurations: ControllerConfigurations;
@@ -127,6 +129,7 @@ export class SlurmSupervisor {
     this.powerSaving = new PowerSaving({ run: this.run, switchPower: deps.switchPower, log });
     this.#repair = new QueueRepair(layout, log);
     this.#duplicates = new DuplicateLaunches(log);
+    this.#jobIds = new JobIds(cluster);
     const isAccountingUp = (): boolean => this.accounting.isUp();
     const program = controllerProgram({
       ...common,
@@ -256,8 +259,13 @@ export class SlurmSupervisor {
 
   async #follow(hadAccounting: boolean): Promise<Loop> {
     const { signal } = this.#stopping;
-    this.#registration.knowsAccounting =
-      hadAccounting && (await unlessAborted(hasQueue(this.#deps.cluster.layout), signal)) === true;
+    const { cluster } = this.#deps;
+    const isQueueUsed = cluster.runsController
+      ? await unlessAborted(hasQueue(cluster.layout), signal)
+      : undefined;
+    this.#registration.knowsAccounting = hadAccounting && isQueueUsed === true;
+    // One of two heads never starts a second queue.
+    if (isQueueUsed === false && !cluster.hasTwoHeads) await this.#jobIds.skipUsed();
     const failure = "cannot supervise Slurm";
     return every({ pauseMs: tickMs, now: true, signal, log: this.#deps.log, failure }, () =>
       this.#inOrder(() => this.#tick()).catch((error: unknown) => {
@@ -312,6 +320,8 @@ export class SlurmSupervisor {
       await cluster.drains.apply(roster, this.run, performance.now());
       await cluster.comments.apply(roster, this.run, performance.now());
       if ((setup.powerOffIdleSeconds ?? 0) > 0) await this.powerSaving.apply(nodes, performance.now());
+      await this.#configurations.followMain(this.run, performance.now());
+      await this.#jobIds.follow(this.run, performance.now());
     }
     this.#problem = undefined;
   }

@@ -1,12 +1,11 @@
 import { checkNewQueue, checkOwnDirectories } from "./own-files.ts";
 import { foldNames } from "../../../common/fold-names.ts";
-import { AppError, messageOf } from "../../base/lib/errors.ts";
+import { messageOf } from "../../base/lib/errors.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { GroupRequest, UpdateNodesRequest, SettingEdit } from "../../state/model/change-requests.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { ImageCatalog } from "../../state/model/image.ts";
-import { jobsOf } from "../../state/model/job-rules.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { ChangeResult } from "../../state/model/responses/changes.ts";
@@ -26,8 +25,9 @@ import { checkOptions, plannedImages } from "./enable-plan.ts";
 import { checkExternal } from "./external/checks.ts";
 import { inspectImages, versionProblems } from "./images.ts";
 import { checkDirectories, checkJoining, reservedNameError } from "./inventory-check.ts";
+import { checkNoJobs } from "./job-check.ts";
 import { newMungeKey } from "./munge-key.ts";
-import { nodeStates, type SlurmNodeDetails, unfinishedJobs } from "./queries.ts";
+import { nodeStates, type SlurmNodeDetails } from "./queries.ts";
 import type { Author } from "../../state/store/history-store.ts";
 import type { SlurmSupervisor } from "./supervisor.ts";
 
@@ -125,31 +125,32 @@ export class SlurmUseCases {
     author: Author,
     signal?: AbortSignal,
   ): Promise<SlurmChangeResponse> {
-    const { directory, slurm } = this.#deps;
+    const { directory, slurm, running } = this.#deps;
     const isComplete = range === undefined || range === "all";
     // A group can gain nodes while the check waits for the controller, so the range is resolved again afterwards.
     const nodes = (): readonly ClusterNode[] => (isComplete ? slurm.hosts() : nodesOfRange(range, directory));
     if (!force)
-      await this.#checkNoJobs(
-        () => nodes().filter((node) => slurm.isMember(node)),
+      await checkNoJobs(running()?.slurm, {
+        nodes: () => nodes().filter((node) => slurm.isMember(node)),
         // The queue of an existing controller stays.
-        isComplete && slurm.setup?.controller === undefined,
+        includePending: isComplete && slurm.setup?.controller === undefined,
+        override: "force the change",
         signal,
-      );
+      });
     const { controller } = slurm.setup ?? {};
     const response = {
       ...this.#response(nodes(), (node) => slurm.isHost(node), dryRun),
       ...(controller !== undefined && { controller }),
     };
     const edit = { author, dryRun };
-    if (!isComplete) return { ...response, lines: await this.#setEnabled(range, false, edit) };
-    slurm.isBeingDisabled = true;
+    slurm.beingDisabled = isComplete ? "all" : new Set(nodes().map(({ id }) => id));
     try {
+      if (!isComplete) return { ...response, lines: await this.#setEnabled(range, false, edit) };
       const lines = await this.#unsetEverywhere(() => true, edit);
       if (!dryRun) await slurm.save(undefined);
       return { ...response, lines };
     } finally {
-      slurm.isBeingDisabled = false;
+      slurm.beingDisabled = undefined;
     }
   }
 
@@ -303,28 +304,5 @@ export class SlurmUseCases {
 
   async #editGroup(name: string, change: SettingEdit, { author, dryRun }: Edit): Promise<string[]> {
     return [...(await this.#editors.groups.update({ name, settingEdits: [change], dryRun }, author)).lines];
-  }
-
-  /** @throws AppError("conflict") if jobs would be lost, or if that cannot be ruled out */
-  async #checkNoJobs(
-    nodes: () => readonly ClusterNode[],
-    includePending: boolean,
-    signal: AbortSignal | undefined,
-  ): Promise<void> {
-    const supervisor = this.#deps.running()?.slurm;
-    if (nodes().length === 0) return;
-    const queue = (await supervisor?.whenStarted(unfinishedJobs, signal)) ?? { reason: "no head is running" };
-    if ("reason" in queue) {
-      if (supervisor?.lacksImage === true && signal?.aborted !== true) return;
-      throw new AppError("conflict", `cannot check for Slurm jobs: ${queue.reason}`, {
-        hint: "try again later, or force the change",
-      });
-    }
-    const names = new Set(nodes().map(({ name }) => name));
-    const jobs = queue.result.filter((job) => includePending || job.nodes.some((name) => names.has(name)));
-    if (jobs.length === 0) return;
-    throw new AppError("conflict", `${jobsOf(jobs.length)} in Slurm would be lost`, {
-      hint: "wait for the jobs (provision drain), cancel them with scancel, or force the change",
-    });
   }
 }

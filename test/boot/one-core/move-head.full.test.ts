@@ -30,7 +30,7 @@ test(
     await hasPartition();
     assert.match(
       await slurm("sbatch", "--hold", "--chdir=/", "-p", "long", "--wrap", "true"),
-      /Submitted batch job/,
+      /Submitted batch job 200000/,
     );
     assert.match((await head.askBmc("other")).output, /has changed/);
     await head.check();

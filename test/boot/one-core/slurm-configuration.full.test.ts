@@ -158,3 +158,22 @@ test("select/linear starts without further lines", async () => {
 test("the queue has survived all of this", async () => {
   assert.equal(await slurm("squeue", "-h", "-j", queuedJob, "-o", "%T"), "PENDING");
 });
+
+test("main keeps its jobs when the site defines its first partition, and goes when it is empty", async () => {
+  const partitions = ["sinfo", "-h", "--sort=P", "-o", "%R %a"];
+  write("slurm.conf", "");
+  await shows(/select\/cons_tres/, "scontrol", "show", "config");
+  write("slurm.conf", "PartitionName=batch Nodes=ALL Default=YES\n");
+  await shows(/^batch up\nmain drain$/, ...partitions);
+  assert.equal(await slurm("squeue", "-h", "-j", queuedJob, "-o", "%T %P"), "PENDING main");
+  await slurm("scancel", queuedJob);
+  await shows(/^batch up$/, ...partitions);
+});
+
+test("job IDs do not repeat after the queue is lost", async () => {
+  await head.stop();
+  rmSync(join(rack.directory, "state/slurm/queue"), { recursive: true });
+  await head.start();
+  await runsWith();
+  assert.equal(await submit(), "200000");
+});

@@ -38,7 +38,8 @@ function catalogWith(
 describe("the packages that Slurm needs", () => {
   const rpms = "munge slurm slurm-slurmctld slurm-slurmd";
   for (const [system, files, packages, expected] of [
-    ["Ubuntu", osRelease.ubuntu, [], "munge slurm-client slurmctld slurmd"],
+    ["Ubuntu", osRelease.ubuntu, [], "munge slurm-client slurmctld slurmd libpmix-dev"],
+    ["Debian 13", osRelease.debian, [], "munge slurm-client slurmctld slurmd"],
     ["Rocky Linux", osRelease.rocky, [], `epel-release ${rpms}`],
     ["Rocky Linux with EPEL", osRelease.rocky, ["epel-release"], rpms],
     ["Fedora", osRelease.fedora, [], rpms],

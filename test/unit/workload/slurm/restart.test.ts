@@ -5,10 +5,12 @@ import { test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { monotonicClock } from "../../../../server/base/lib/clock.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
+import type { Mac } from "../../../../server/base/lib/mac.ts";
 import type { Child } from "../../../../server/base/os/child.ts";
 import { machine } from "../../../../server/base/os/supervisor.ts";
 import { architectureNames, hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
 import { slurmComponent } from "../../../../server/wiring/programs.ts";
+import { JobIds } from "../../../../server/workload/slurm/job-ids.ts";
 import { writeFiles } from "../../../support/images/apt-repository.ts";
 import { anna, serveSlurmHead } from "../../../support/slurm/slurm-head.ts";
 import { temporaryDirectory } from "../../../support/general/temporary.ts";
@@ -22,12 +24,13 @@ case "\${3##*/} $4" in
   "scontrol ping" | sinfo*) [ -e listening ] || fail ;;
   squeue*) if rm stall; then while [ -e listening ]; do sleep 0.1; done; fail; fi
     [ -e listening ] || fail; cat jobs ;;
+  "scontrol show") echo "NEXT_JOB_ID             = 123456" ;;
 esac
 `;
 
 /** Starts the real supervisor with a controller that does not listen yet. */
 async function startingController(t: TestContext) {
-  const { core, run } = await serveSlurmHead(t);
+  const { core, run, refuse } = await serveSlurmHead(t);
   const directory = temporaryDirectory(t);
   const root = core.catalog.find("work")?.root ?? "";
   const loader = `usr/lib/${architectureNames[hostArchitecture].dynamicLoader}`;
@@ -57,6 +60,7 @@ async function startingController(t: TestContext) {
   return {
     core,
     run,
+    refuse,
     directory,
     launch,
     reaches: (detail: RegExp) => until(String(detail), () => detail.test(supervisor.status().detail)),
@@ -102,6 +106,41 @@ test("disable also checks the jobs of a node that has joined the range during th
   await slurm.run("set-node", "n2", "--group", "old");
   slurm.listen("7|n2\n");
   await assert.rejects(disabled, /1 job in Slurm would be lost/);
+});
+
+test("a running node with jobs can be neither renamed nor taken out of Slurm, unless its jobs are discarded", async (t) => {
+  await using slurm = await startingController(t);
+  const { core, run, refuse } = slurm;
+  await run("set-node", "n[1-2]", "--mac", "52:54:00:00:00:01+");
+  for (const mac of ["52:54:00:00:00:01", "52:54:00:00:00:02"] as Mac[])
+    core.tracker.record({ kind: "up", mac, atMs: Date.now() });
+  slurm.listen("7|n1\n");
+  const changes = ["--rename=n9", "--setting=slurm.role=submit", "--setting=slurm.enabled=false"];
+  for (const change of changes)
+    assert.match(
+      await refuse("set-node", "n1", change),
+      /1 job in Slurm would be lost.*disable n1 --discard-jobs/s,
+    );
+  await run("set-node", "n2", "--rename=n8");
+  await core.useCases.slurm.disable({ range: "n1", force: true }, anna);
+  await run("set-node", "n1", "--rename=n9");
+});
+
+test("the head stores an unused job ID, at which the next queue starts", async (t) => {
+  await using slurm = await startingController(t);
+  const { slurm: cluster } = slurm.core;
+  const firstId = async (conf = ""): Promise<string | undefined> => {
+    const rendered = await cluster.render([], { conf, files: [] }, { hasPmix: false, hasAccounting: false });
+    return /^FirstJobId=(\d+)$/m.exec(rendered.conf)?.[1];
+  };
+  slurm.listen();
+  await until("the ID is stored", () => cluster.setup?.unusedJobId !== undefined);
+  assert.equal(await firstId(), undefined);
+  await new JobIds(cluster).skipUsed();
+  assert.deepEqual(
+    [await firstId(), await firstId("FirstJobId=7"), await firstId("MaxJobId=300000")],
+    ["300000", "7", undefined],
+  );
 });
 
 test("disable stops waiting when the controller fails", async (t) => {

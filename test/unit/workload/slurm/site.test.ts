@@ -165,4 +165,8 @@ it("finds PMIx only in an image that has both Slurm's plugin and the library", (
   assert.deepEqual(found(), { file: join(root, "usr/lib64/libpmix.so.2") });
   write("usr/lib64/slurm/mpi_pmix.so", "\0/opt/pmix/lib\0libpmix.so.2\0");
   assert.equal(found()?.fixedPath, "/opt/pmix/lib/libpmix.so.2");
+  write("usr/lib64/slurm/mpi_pmix.so", "\0/opt/pmix/lib\0libpmix.so\0");
+  assert.equal(found(), undefined);
+  write("opt/pmix/lib/libpmix.so");
+  assert.equal(found()?.fixedPath, "/opt/pmix/lib/libpmix.so");
 });

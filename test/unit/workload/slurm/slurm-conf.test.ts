@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { reservedKeysIn, slurmConf, type SlurmNode } from "../../../../server/workload/slurm/slurm-conf.ts";
+import {
+  generatedMain,
+  reservedKeysIn,
+  slurmConf,
+  type SlurmNode,
+} from "../../../../server/workload/slurm/slurm-conf.ts";
 
 const cpu = { model: "", mhz: 0, sockets: 2, cores: 16, threads: 32 };
 
@@ -155,4 +160,15 @@ it("keeps the site's PrologFlags when logins are restricted", () => {
     "PrologFlags=X11,Contain",
     "PrologFlags=contain",
   ]);
+});
+
+it("keeps main as a draining partition beside the site's, unless the site defines main", () => {
+  const stateWith = (site: string, drainsMain: boolean): string | undefined => {
+    const conf = slurmConf({ head: { name: "pc1", address: "10.0.0.1" }, nodes: [], site, drainsMain });
+    return generatedMain({ conf, site: { conf: site } });
+  };
+  assert.equal(stateWith("", true), "default");
+  assert.equal(stateWith("PartitionName=batch", true), "draining");
+  assert.equal(stateWith("PartitionName=batch", false), undefined);
+  assert.equal(stateWith("PartitionName=main", true), undefined);
 });
