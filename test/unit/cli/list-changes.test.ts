@@ -105,7 +105,9 @@ test("nodes join and leave one group, and keep their others", async (t) => {
 test("kernel arguments are added and removed, also inherited ones, and a cluster file keeps that", async (t) => {
   const { head, run, nodes, failure } = await rack(t);
   const origins = async (name: string): Promise<string[]> =>
-    (await run(`show-node ${name} --origins`)).match(/(?<=^kernelArgument +)(?!panic|oops|rd\.)\S+/gm) ?? [];
+    (await run(`show-node ${name} --origins`)).match(
+      /(?<=^kernelArgument +)(?!panic|oops|rd\.|.*recovery\.reboot$)\S+/gm,
+    ) ?? [];
   await run("set-group all --add-kernel-argument quiet --add-kernel-argument console=tty0");
   await run("set-group compute --kernel-argument ~old --add-kernel-argument console=ttyS0,115200");
   await run("set-group compute --remove-kernel-argument quiet");

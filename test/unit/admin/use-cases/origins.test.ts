@@ -10,7 +10,7 @@ test("every value that holds for a node, and who says so; no secret among them",
   const state = temporaryDirectory(t);
   const config = configIn(
     state,
-    "kernelArguments: [quiet]\noptions: { ntp-servers: 10.9.0.9, tzdb-timezone: Europe/Vienna }",
+    "kernelArguments: [quiet]\nrecovery: { reboot: false }\noptions: { ntp-servers: 10.9.0.9, tzdb-timezone: Europe/Vienna }",
   );
   const core = await openCore(config, { log: silentLog });
   t.after(() => core.close());

@@ -30,7 +30,8 @@ export const storageWith = (fields = {}) => ({
 
 /** Returns a head with three running nodes, and a reader for each of its reports. `extra` is more configuration. */
 export async function problemScene(t, extra = "") {
-  const head = await serveDashboard(t, extra);
+  // A drain would be a second problem beside the one that a test causes.
+  const head = await serveDashboard(t, `health: { drain: false }\n${extra}`);
   const { core } = head;
   const visitor = await head.logIn();
   const nodes = healthScene(core);
