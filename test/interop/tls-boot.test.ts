@@ -15,6 +15,7 @@ import { createHeadProcess, type HeadProcess } from "../support/head/head-proces
 import { readFromHead } from "../support/head/head-socket.ts";
 import { createRack, type Rack } from "../support/network/netns.ts";
 import { imageFiles, writeTree } from "../support/nodes/node-root.ts";
+import { scaled } from "../support/general/time-limit.ts";
 import { until } from "../support/general/until.ts";
 
 // curl is the loader here. The initrd's scripts run with the real openssl and cpio, and the agent is the one from the overlay.
@@ -67,7 +68,7 @@ async function load(node: string) {
   const place = join(initramfs, "provision");
   const environment = join(place, "boot.env");
   writeFileSync(environment, readFileSync(environment, "utf8").replace("'/provision/", `'${place}/`));
-  const run = (name: string, words: string[], patience = 60, prefix: string[] = []) =>
+  const run = (name: string, words: string[], patience = scaled(60), prefix: string[] = []) =>
     rack.exec(
       rack.client(node),
       [
