@@ -1,11 +1,10 @@
-import { subnetContains } from "../../base/lib/ipv4.ts";
+import { type Ipv4, subnetContains } from "../../base/lib/ipv4.ts";
 import { connectionsTo } from "../../base/net/tcp-takeover.ts";
 import type { Config } from "../../state/config/config.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import type { UpgradeStep } from "../../state/model/responses/head.ts";
-import type { AddressBook } from "../boot/address-book.ts";
 
-type Deps = { config: Config; addresses: Pick<AddressBook, "systemAddresses"> };
+type Deps = { config: Config; addresses: { systemAddresses: () => readonly Ipv4[] } };
 
 /** Names the machines that are connected to the NFS server without being nodes. A mount stays connected after it has lost its access. */
 export async function refusedNfsClients({ config, addresses }: Deps): Promise<UpgradeStep[]> {
