@@ -26,11 +26,14 @@ export class SharedMemberList {
   /** Returns the list without its members, which the agent would index. */
   apply(delta: Buffer): Membership | undefined {
     const digest = resultDigest(delta);
-    const list = results.getOrInsertComputed(`${this.#last?.digest} ${digest} ${delta.length}`, () => {
-      const text = applyDelta(delta, this.#last?.text);
-      const membership = text && parseMemberList(text.toString(), { keys: this.#keys, boots: [] });
-      return membership && { digest, text, membership };
-    });
+    const list = results.getOrInsertComputed(
+      `${this.#last?.digest} ${digest} ${delta.length} ${this.#keys.map(({ id }) => id).join()}`,
+      () => {
+        const text = applyDelta(delta, this.#last?.text);
+        const membership = text && parseMemberList(text.toString(), { keys: this.#keys, boots: [] });
+        return membership && { digest, text, membership };
+      },
+    );
     this.#last = list ?? this.#last;
     return list && { ...list.membership, members: [] };
   }
