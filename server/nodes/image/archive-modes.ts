@@ -6,21 +6,24 @@ import type { Log } from "../../base/lib/log.ts";
 import { versionFiles } from "./manifest.ts";
 import { createImageCatalog } from "./versions.ts";
 
-/** Closes the archives in the directory of one version to all users but their owner. */
-export function closeArchives(directory: string): void {
-  for (const name of [versionFiles.squashfs, versionFiles.initrd]) {
-    const file = path.join(directory, name);
-    const status = lstatSync(file, { throwIfNoEntry: false });
-    if (status?.isFile() === true && (status.mode & 0o077) !== 0) chmodSync(file, 0o600);
-  }
+/** Closes a regular file to all users but its owner. */
+export function closeFile(file: string): void {
+  const status = lstatSync(file, { throwIfNoEntry: false });
+  if (status?.isFile() === true && (status.mode & 0o077) !== 0) chmodSync(file, 0o600);
 }
 
-/** Closes the archives of all versions, which an earlier release or a copy by hand may have left open. */
+/** Closes the archives in the directory of one version to all users but their owner. */
+export function closeArchives(directory: string): void {
+  for (const name of [versionFiles.squashfs, versionFiles.initrd]) closeFile(path.join(directory, name));
+}
+
+/** Closes the archives of all versions and their images' build logs, which an earlier release or a copy by hand may have left open. */
 export function closeStoredArchives(store: string, log: Log): void {
   const catalog = createImageCatalog(store);
   for (const { name, version } of [...catalog.list(), ...catalog.unreadable()]) {
     try {
       closeArchives(path.join(store, name, version));
+      closeFile(path.join(store, name, "build.log"));
     } catch (error) {
       // A store that is mounted read-only must not keep the head from starting.
       log.warn({}, `users of the head can read all files of ${name}@${version}: ${messageOf(error)}`);

@@ -1,6 +1,6 @@
-import { type WriteStream, createWriteStream } from "node:fs";
+import type { WriteStream } from "node:fs";
 import path from "node:path";
-import { buildLogHeader } from "./store-areas.ts";
+import { openBuildLog } from "./build-log.ts";
 import { removeTreeSync } from "../../../common/remove-tree.ts";
 import { type Accounts, accountsOf } from "./account-ids.ts";
 import { Tree } from "./foreign-tree.ts";
@@ -72,10 +72,7 @@ async function runWith(
     "mmdebstrap",
     ...mmdebstrapArguments(run, mirrorFiles),
   ];
-  const log = createWriteStream(run.logFile);
-  // On a full disk the log is lost, and mmdebstrap says itself what it lacks.
-  log.on("error", () => undefined);
-  log.write(buildLogHeader);
+  const log = openBuildLog(run.logFile);
   const lines: string[] = [];
   const child = execa(file, args, {
     all: true,

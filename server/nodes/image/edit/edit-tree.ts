@@ -1,6 +1,6 @@
-import { createWriteStream, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import path from "node:path";
-import { buildLogHeader } from "../store-areas.ts";
+import { openBuildLog } from "../build-log.ts";
 import { removeTreeSync } from "../../../../common/remove-tree.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import type { BuildOptions } from "../build.ts";
@@ -56,10 +56,7 @@ export async function editTree(
   const logDirectory = path.join(store, name);
   removeDkmsLogs(logDirectory);
   const logFile = path.join(logDirectory, "build.log");
-  const output = createWriteStream(logFile, { flags: mode === "customize" ? "a" : "w" });
-  output.write(buildLogHeader);
-  // On a full disk the log is lost, and the build reports the cause itself.
-  output.on("error", () => undefined);
+  const output = openBuildLog(logFile, mode === "customize" ? "a" : "w");
   const startedAtMs = Date.now();
   const child = runInside(
     {

@@ -335,6 +335,7 @@ describe("build that fails", () => {
       readFileSync(path.join(bench.store, "tiny/build.log"), "utf8"),
       /^# Provision build log\nline 1\n/,
     );
+    assert.equal(statSync(path.join(bench.store, "tiny/build.log")).mode & 0o777, 0o600);
     assert.equal(readlinkSync(path.join(bench.store, "tiny/current")), before.version.version);
     const again = await build();
     assert.equal(again.cached, true);

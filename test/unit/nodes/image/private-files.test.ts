@@ -32,16 +32,17 @@ test("a definition's private files stay private, but a strict umask hides nothin
   assert.deepEqual(modesInBuild(0o600), [0o644, 0o600, 0o644, 0o755]);
 });
 
-test("the archives of stored versions are closed, and what lists an image stays readable", (t) => {
+test("the stored archives and build logs are closed, and what lists an image stays readable", (t) => {
   const store = temporaryDirectory(t);
   writeImageVersions(store, ["20260101-aaaaaaaa"]);
   const version = join(store, "debian-13/20260101-aaaaaaaa");
   writeFileSync(join(version, "rootfs.squashfs"), "x");
-  const names = ["rootfs.squashfs", "initrd.img", "manifest.json"];
+  writeFileSync(join(version, "../build.log"), "x");
+  const names = ["rootfs.squashfs", "initrd.img", "../build.log", "manifest.json"];
   for (const name of names) chmodSync(join(version, name), 0o644);
   closeStoredArchives(store, silentLog);
   assert.deepEqual(
     names.map((name) => modeOf(version, name)),
-    [0o600, 0o600, 0o644],
+    [0o600, 0o600, 0o600, 0o644],
   );
 });
