@@ -174,3 +174,14 @@ test("the setting hosts refuses a name that the generated file has, and an inval
   ])
     assert.match(await failure("set-group", "compute", ...flags(setting)), error);
 });
+
+test("no node can take a name that the setting hosts has", async (t) => {
+  const { run, failure, write, directory } = await scene(t);
+  await run("set-group", "compute", ...flags("hosts.db=192.0.2.1"));
+  const error = /is also in the setting hosts of group compute; unset hosts\.db there first/;
+  assert.match(await failure("add-node", "db"), error);
+  assert.match(await failure("set-node", "n1", "--rename", "db"), error);
+  // One change may replace the entry with the node.
+  write("cluster.yaml", 'version: 1\nnodes: {db: {macs: ["52:54:00:00:00:01"]}}');
+  await run("apply", join(directory, "cluster.yaml"), "--yes");
+});

@@ -57,6 +57,8 @@ export function validateChange(
       own(["settings", "bmc", "address"], bmcMessage);
     validateChangedValues(before, after, view, own);
   }
+  const newNames = nodes.flatMap(({ before, after }) => (after.name === before?.name ? [] : after.name));
+  if (!restores && newNames.length > 0) validateNewNames(new Set(newNames), proposed, report);
   if (!restores) validateText(change, view, proposed.lineage, report);
   const { updated, savedGroups, added, removedGroups, suspects = [] } = change;
   const others = [savedGroups, added, removedGroups, change.siteFiles];
@@ -140,6 +142,24 @@ function validateChangedValues(
       : nameClash(name, view.headName);
     if (message !== undefined) report(["settings", "hosts", name], message);
   }
+}
+
+/** Reports new names of nodes that the setting `hosts` has too. /etc/hosts would give such a name two addresses. */
+function validateNewNames(
+  names: ReadonlySet<string>,
+  { groups, nodes }: ProposedInventory,
+  report: Report,
+): void {
+  for (const [kind, owners] of [
+    ["group", groups],
+    ["node", nodes],
+  ] as const)
+    for (const owner of owners)
+      for (const [name, address] of Object.entries(owner.settings?.hosts ?? {})) {
+        if (address === null || !names.has(name)) continue;
+        const message = `${name} is also in the setting hosts of ${kind} ${owner.name}; unset hosts.${name} there first`;
+        report(["node", name, "name"], message);
+      }
 }
 
 function identityKey(node: ClusterNode): string {
