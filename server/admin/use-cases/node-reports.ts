@@ -38,6 +38,7 @@ type Deps = Pick<
   nodeChecks: Pick<UseCaseDeps["nodeChecks"], "reported" | "heard">;
   healthDrains: Pick<UseCaseDeps["healthDrains"], "failed">;
   liveUpdates: Pick<UseCaseDeps["liveUpdates"], "reported">;
+  unsupportedAgents: Pick<UseCaseDeps["unsupportedAgents"], "has">;
   nextBoots: Pick<UseCaseDeps["nextBoots"], "problems">;
   frontend: Pick<UseCaseDeps["frontend"], "connectionsOf">;
   slurm: Pick<UseCaseDeps["slurm"], "jobsOn">;
@@ -118,7 +119,8 @@ export class NodeReportUseCases {
     }
     tracker.heartbeat(node, report);
     if (report.hardware !== undefined) this.#deps.initrds.reported(node, report.hardware);
-    if (report.storage !== undefined) storage.heard(node, report.storage);
+    if (report.storage !== undefined)
+      storage.heard(node, report.storage, { isUnsupported: this.#deps.unsupportedAgents.has(node.id) });
     const { uptimeSeconds, updates } = report;
     const last: LastReport = { uptimeSeconds, ...(updates && { updates }), address, hadOrders: true };
     const former = this.#lastReports.get(node.id)?.address ?? "";

@@ -152,6 +152,7 @@ function createNodeReports(deps: UseCaseDeps, fastReboots: FastRebootUseCases): 
     nodeChecks: deps.nodeChecks,
     healthDrains: deps.healthDrains,
     liveUpdates: deps.liveUpdates,
+    unsupportedAgents: deps.unsupportedAgents,
     nextBoots: deps.nextBoots,
     frontend: deps.frontend,
     slurm: deps.slurm,

@@ -47,11 +47,14 @@ export class StorageWatch {
     });
   }
 
-  /** Processes a node's storage report. */
-  heard(node: ClusterNode, received: StorageReport): void {
+  /** Processes a node's storage report. An agent that `isUnsupported` may not mark its own disks, so no loss follows from a missing mark. */
+  heard(node: ClusterNode, received: StorageReport, { isUnsupported = false } = {}): void {
     const { record, subjectOf, clock } = this.#deps;
     const before = this.#states.get(node.id);
-    const report = withVanishedDisks(received, before);
+    const report = withVanishedDisks(
+      received,
+      before && isUnsupported ? { ...before, ownDisks: [] } : before,
+    );
     const after = {
       ...summarize(report),
       ...(before && isUnfinished(report) && { ownDisks: before.ownDisks }),

@@ -280,6 +280,7 @@ export async function openBootRack(
       addresses,
       registry,
       liveUpdates: { reported: async (_node, report) => report && `after ${report.version}` },
+      unsupportedAgents: { has: () => false },
       nextBoots: { problems: async () => new Map() },
       frontend: { connectionsOf: () => undefined },
       slurm: { jobsOn: () => undefined, holdOn: () => undefined },

@@ -113,6 +113,23 @@ for (const release of ["'0.7.0'", "null"]) {
   });
 }
 
+test("the working disks of an old agent, which does not mark them as its own, do not count as lost", async (t) => {
+  const head = await upgradedFrom(t, "null");
+  await head.withCore(async (core) => {
+    const array = { name: "safe", level: 1, devices: 2, working: 1, state: "degraded", bytes: 1 };
+    // The first report stands for the stored one, which the migration has completed.
+    for (const mark of [{ own: true }, {}]) {
+      const disks = [{ name: "vda", serial: "good", content: "this node's arrays or file systems", ...mark }];
+      const storage = { arrays: [array], filesystems: [], refusals: [], disks, done: [] };
+      await healthScene(core).report("n1", { storage });
+    }
+    const kinds = (await core.useCases.problems.all()).flatMap(({ node, kind }) =>
+      node === "n1" ? kind : [],
+    );
+    assert.deepEqual(kinds.toSorted(), ["array-degraded", "old-agent"]);
+  });
+});
+
 test("a node that reports the current agent needs no reboot, although a restored backup has its earlier boot", async (t) => {
   const head = await upgradedFrom(t, "null");
   await head.withCore(async (core) => {
