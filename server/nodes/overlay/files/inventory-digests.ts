@@ -44,7 +44,13 @@ export function columnDigest(
   valueOf: (node: ListedNode) => unknown,
 ): string {
   const digests = columnDigests.getOrInsertComputed(nodes, () => new Map());
-  return digests.getOrInsertComputed(column, () =>
-    hash("sha256", JSON.stringify(nodes.map(valueOf)), "base64url"),
-  );
+  return digests.getOrInsertComputed(column, () => {
+    // Each value has its own digest, because all nodes may inherit a large one, whose copies would not fit into a string.
+    const known = new Map<unknown, string>();
+    return digestOf(nodes.map((node) => known.getOrInsertComputed(valueOf(node), digestOf)));
+  });
+}
+
+function digestOf(value: unknown): string {
+  return hash("sha256", JSON.stringify([value]), "base64url");
 }
