@@ -200,7 +200,6 @@ mkdir -p "$net" "$RUN/provision"
 load_drivers
 wait_for_boot_port
 grep -qsx 'order firmware' "$PLAN/nics" || NUMBERING=mainboard
-# A head of an earlier release sends no such file, and its settings count in PCI order.
 grep -qsx 'numbering firmware' "$PLAN/nics" || NUMBERING=pci
 cards=$(provision_cards)
 # On a machine without a card, `znyx` still selects four on-board ports, as existing settings may expect.
