@@ -1,6 +1,6 @@
 import { readFileSync, realpathSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
-import { decodeText } from "../base/lib/decode-text.ts";
+import { decodeStoredYaml } from "../base/lib/decode-text.ts";
 import { messageOf, orUndefined, type ValidationError } from "../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../base/lib/limits.ts";
 import { definitionErrors } from "../nodes/image/definition-errors.ts";
@@ -108,7 +108,7 @@ function limitError(bytes: number, files: number): string | undefined {
 
 /** A relative path to a container image, or to a key outside images.d, would lead nowhere from a stored definition. */
 function layoutError(definition: string): string | undefined {
-  const text = orUndefined(() => decodeText(readFileSync(definition), definition)) ?? "";
+  const text = orUndefined(() => decodeStoredYaml(readFileSync(definition), definition)) ?? "";
   const directory = dirname(definition);
   for (const [, key = ""] of text.matchAll(/^[^#\n]*\bkey["']?:[ \t]*["']?([^\s"',}/][^\s"',}]*)/gm)) {
     const place = orUndefined(() =>

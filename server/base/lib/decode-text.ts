@@ -25,10 +25,22 @@ export function decodeText(
     fatal,
   });
   const text = orUndefined(() => decoder.decode(bytes));
-  if (text === undefined || text.includes("\0"))
-    throw new AppError("invalid", `${file} is not a text file in ${decoder.encoding.toUpperCase()}`, {
-      hint,
-    });
+  if (text === undefined || text.includes("\0")) {
+    const [valid = ""] = new TextDecoder(decoder.encoding)
+      .decode(bytes)
+      .replaceAll("\0", "\uFFFD")
+      .split("\uFFFD", 1);
+    const message = `${file} is not a text file in ${decoder.encoding.toUpperCase()}`;
+    throw new AppError("invalid", `${message} (line ${valid.split(/\r\n?|\n/).length})`, { hint });
+  }
   // Concatenated files have a byte order mark at the start of each part.
   return text.replaceAll(/\r\r\n|\r\n?/g, "\n").replaceAll(/^\uFEFF+/gm, "");
+}
+
+/** Decodes a YAML file that a head keeps. Invalid bytes in a comment must not stop its start, a restore or a scheduled build. */
+export function decodeStoredYaml(bytes: Uint8Array, file: string): string {
+  const withoutComments = Buffer.from(bytes)
+    .toString()
+    .replaceAll(/(?:^|\s)#.*/gm, "");
+  return decodeText(bytes, file, { fatal: withoutComments.includes("\uFFFD") });
 }

@@ -1,7 +1,7 @@
 import { readFile, stat } from "node:fs/promises";
 import { parse } from "yaml";
 import { z } from "zod";
-import { decodeText } from "../../base/lib/decode-text.ts";
+import { decodeStoredYaml } from "../../base/lib/decode-text.ts";
 import { AppError, errnoOf, orUndefined } from "../../base/lib/errors.ts";
 
 const password = z.string().min(8).max(255);
@@ -39,11 +39,9 @@ export async function readCredentials(file: string): Promise<SnmpCredentials> {
   if (!status.isFile() || status.size > largestFile)
     throw fail(`is not a file of at most ${largestFile} bytes`);
   if ((status.mode & 0o007) !== 0) throw fail("is accessible to every user; change its mode to 600");
-  const bytes = await readFile(file).catch(unreadable);
+  const text = decodeStoredYaml(await readFile(file).catch(unreadable), file);
   // The failsafe schema keeps a password such as 00123456 text.
-  const value: unknown = orUndefined(() =>
-    parse(decodeText(bytes, file), { schema: "failsafe", logLevel: "error" }),
-  );
+  const value: unknown = orUndefined(() => parse(text, { schema: "failsafe", logLevel: "error" }));
   const isUser = typeof value === "object" && value !== null && "user" in value;
   const result = (isUser ? userSchema : communitySchema).safeParse(value);
   if (result.success) return result.data;

@@ -1,5 +1,5 @@
 import { lstatSync, readFileSync, writeFileSync } from "node:fs";
-import { decodeText } from "../../base/lib/decode-text.ts";
+import { decodeStoredYaml } from "../../base/lib/decode-text.ts";
 import { AppError, errnoOf, messageOf, type ValidationError } from "../../base/lib/errors.ts";
 import { newerFormatError } from "../../base/lib/newer-format.ts";
 import { authorizedKeyError } from "../../base/lib/ssh-keys.ts";
@@ -33,14 +33,9 @@ export function loadConfig(file: string): Config {
   return parseConfig(readConfigText(file), file);
 }
 
-/** Invalid bytes in a comment do not count, because they must not keep a head from starting or a backup from being restored. */
-export function decodeConfig(bytes: Uint8Array, file: string): string {
-  return decodeText(bytes, file, { fatal: /^[^#\n]*\uFFFD/m.test(Buffer.from(bytes).toString()) });
-}
-
 /** @throws AppError if the file is missing or is not text */
 export function readConfigText(file: string): string {
-  return decodeConfig(readConfigFile(file), file);
+  return decodeStoredYaml(readConfigFile(file), file);
 }
 
 /**
@@ -52,7 +47,7 @@ export function loadUsableConfig(file: string): { config: Config; error?: AppErr
   // Used as it is if the encoding is the error.
   let text = bytes.toString();
   try {
-    text = decodeConfig(bytes, file);
+    text = decodeStoredYaml(bytes, file);
     return { config: parseConfig(text, file) };
   } catch (error) {
     if (!(error instanceof AppError) || error.code !== "invalid") throw error;

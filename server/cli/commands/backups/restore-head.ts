@@ -2,12 +2,13 @@ import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import type { Config } from "../../../state/config/config.ts";
-import { decodeConfig, markInitialized, parseConfig } from "../../../state/config/load.ts";
+import { markInitialized, parseConfig } from "../../../state/config/load.ts";
 import { acceptanceFile } from "../../../netboot/nfs/export-holders.ts";
 import { openCore } from "../../../wiring/core.ts";
 import { hasVote, otherHead, ownEntry, readMembership } from "../../../standby/membership.ts";
 import { PeerHead } from "../../../standby/peer-backup.ts";
 import { markAsSource } from "../../../standby/source-marker.ts";
+import { decodeStoredYaml } from "../../../base/lib/decode-text.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { silentLog } from "../../../base/lib/log.ts";
 import type { HttpService } from "../../../state/model/http-service.ts";
@@ -186,7 +187,7 @@ async function configOfBackup(file: string, configFile: string): Promise<Config>
   if (backup.state !== "ok") throw unusableBackup(backup);
   const configuration = readHeadFiles(file).files.find(({ place }) => place === "configuration")?.content;
   if (configuration !== undefined)
-    return parseConfig(decodeConfig(Buffer.from(configuration), configFile), configFile);
+    return parseConfig(decodeStoredYaml(Buffer.from(configuration), configFile), configFile);
   throw new AppError(
     "not-found",
     `${configFile} does not exist, and the backup ${file} contains no configuration`,

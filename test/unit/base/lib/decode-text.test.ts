@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
-import { decodeText } from "../../../../server/base/lib/decode-text.ts";
+import { decodeStoredYaml, decodeText } from "../../../../server/base/lib/decode-text.ts";
 
 const text = "name: café\nip: 10.0.1.1\n";
 const utf16 = (content: string): Buffer => Buffer.from(content, "utf16le");
@@ -41,4 +41,20 @@ describe("decodeText", () => {
         message: /^f is not a text file in UTF-/,
         hint: /UTF-8/,
       }));
+
+  it("names the first line that it cannot read", () => {
+    const bytes = Buffer.from("a\r\nb\r\n# Größe\r\né\r\n", "latin1");
+    assert.throws(() => decodeText(bytes, "f"), { message: "f is not a text file in UTF-8 (line 3)" });
+  });
+});
+
+describe("decodeStoredYaml", () => {
+  const decode = (content: string): string => decodeStoredYaml(Buffer.from(content, "latin1"), "f");
+
+  it("accepts invalid bytes in comments", () => assert.match(decode("#ö\na: b # Größe\n"), /^a: b # Gr/m));
+
+  it("refuses them in values, also after a # that starts no comment", () => {
+    for (const content of ["# a\nb: größe\n", "password: pa#ß\n"])
+      assert.throws(() => decode(content), /not a text file/);
+  });
 });

@@ -125,3 +125,9 @@ describe("image definition", () => {
     );
   });
 });
+
+it("reads a stored definition with a comment in Latin-1", (t) => {
+  const directory = temporaryDirectory(t);
+  writeFileSync(path.join(directory, "image.yaml"), `# Müller\n${good}`, "latin1");
+  assert.equal(parseDefinition(readDefinitionText(directory), "image.yaml").name, "tiny");
+});

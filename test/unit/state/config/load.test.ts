@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { asProxy } from "../../../../server/state/config/config.ts";
-import { decodeConfig, loadConfig, parseConfig } from "../../../../server/state/config/load.ts";
+import { loadConfig, parseConfig } from "../../../../server/state/config/load.ts";
 import { optionText } from "../../../../server/state/dhcp-options/option-text.ts";
 import { renderConfigFile } from "../../../../server/state/config/template.ts";
 import { machineErrors, type MachineNetwork } from "../../../../server/state/config/machine.ts";
@@ -348,9 +348,4 @@ test("a section that a script appends to the file of init is joined with the fir
   for (const conflict of ["recovery: { powerCycle: false }", "recovery: none", "interface: eth2"])
     assert.deepEqual(errorsOf(appended(conflict)), [{ place: lastLine, message: "Map keys must be unique" }]);
   assert.equal(errorsOf(appended("recovery: { drain: 2 }"))[0]?.place, `${lastLine}: recovery.drain`);
-});
-
-test("a configuration may have bytes that are not UTF-8 only in its comments", () => {
-  assert.match(decodeConfig(Buffer.from("domain: a # Größe\n", "latin1"), "f"), /^domain: a # Gr/);
-  assert.throws(() => decodeConfig(Buffer.from("# a\ndomain: größe\n", "latin1"), "f"), /not a text file/);
 });
