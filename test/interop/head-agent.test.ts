@@ -258,7 +258,7 @@ describe("a stranger asks the head for a certificate or the members", timeLimit(
     await refusedBy("b", undefined);
     await logged(/rejected a request without a credential/);
     assert.equal((await ask("b", "/node/777/members", secret)).status, 403);
-    await logged(/"id":"n777".*rejected a request for an unknown node/);
+    await logged(/"id":"777".*rejected a request for an unknown node/);
   });
 
   it("with another node's credential", async () => {
