@@ -5,7 +5,7 @@ import { orUndefined } from "../../../base/lib/errors.ts";
 import { type OpenProblem, ownKey } from "../../problems/open-problem.ts";
 import type { Tables } from "../tables.ts";
 
-type ProblemRecord = Pick<OpenProblem, "key" | "text"> & Partial<OpenProblem>;
+type StoredRecord = Pick<OpenProblem, "key" | "text"> & Partial<OpenProblem>;
 type RemovedReports = { node_hardware?: Hardware; node_storage?: StorageReport };
 
 /** Adds the fields that today's agents send, and gives the stored problems today's keys. A value that cannot be read stays as it is. */
@@ -84,7 +84,7 @@ function upgradeRefusal(refusal: StorageRefusal): StorageRefusal {
 
 const serviceKinds = { "": "http-service", " down": "http-outage", " certificate": "certificate" } as const;
 
-function upgradeProblem(record: ProblemRecord): ProblemRecord {
+function upgradeProblem(record: StoredRecord): StoredRecord {
   const { key, kind, subject = "", nodeId, check, text } = record;
   if (nodeId !== undefined)
     return check === "smart" && text.includes("SMART: failing") ? { cause: "smart", ...record } : record;

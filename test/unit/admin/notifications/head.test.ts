@@ -137,20 +137,20 @@ test("a failing disk that a new agent cannot read has not recovered", async (t) 
   const { report } = healthScene(core);
   const finder = problemFinder(core, core.useCases.problems);
   await report("n1", {
-    problems: [{ kind: "disk", subject: "Z1", message: "sda: SMART: failing (worn out)" }],
+    problems: [{ kind: "disk", subject: "Z1", cause: "smart", message: "sda: SMART: failing (worn out)" }],
   });
   const [found] = await finder.all();
   t.mock.method(systemClock, "nowMs", () => Date.now() + 200_000);
-  for (const [serial, smart, isUnknown] of [
+  for (const [serial, smartState, isUnknown] of [
     ["Z1", "passed", false],
-    ["Z1", "not read: Device is in STANDBY mode", true],
-    ["Z1", "not read: the check is disabled", false],
-    ["Z1", "not read yet", true],
-    ["Z2", "not read yet", false],
+    ["Z1", "unread", true],
+    ["Z1", "disabled", false],
+    ["Z1", "unknown", true],
+    ["Z2", "unread", false],
   ]) {
-    const disks = [{ name: "sda", bytes: 1, rotational: true, serial, smart }];
+    const disks = [{ name: "sda", bytes: 1, rotational: true, serial, smartState }];
     await report("n1", { problems: [], hardware: { ...hardwareWith(), disks } });
     await finder.all();
-    await until(`the verdict on ${serial}, ${smart}`, () => finder.isUnknown(found) === isUnknown);
+    await until(`the verdict on ${serial}, ${smartState}`, () => finder.isUnknown(found) === isUnknown);
   }
 });

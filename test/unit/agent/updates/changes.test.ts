@@ -52,7 +52,7 @@ test("the head keeps no version of a secret for deltas", async (t) => {
   await set(
     `files./etc/key.content=${text}`,
     "files./etc/key.secret=true",
-    `files./etc/table.content=${text}`,
+    `files./etc/table.content=${text.toUpperCase()}`,
   );
   const { files, deltas = [] } = await downloadUpdate((await boot()).access, { have: [], zstd: true });
   const paths = deltas.map(({ digest }) => files.find((file) => file.digest === digest)?.path);
