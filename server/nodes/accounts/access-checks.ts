@@ -19,13 +19,23 @@ const usersPerRound = 200;
 /** Asks SSSD which of its users may log in. SSSD reports expired and disabled accounts only through PAM, not through NSS. */
 export class AccessChecks {
   readonly #intervalMs: number;
+  readonly #needsTotal: boolean;
   readonly #signal: AbortSignal;
+  readonly #query: typeof runQuery;
   #dueMs = new Map<string, number>();
   #problem: string | undefined;
 
-  constructor(intervalMs: number, signal: AbortSignal) {
+  /** `needsTotal` is set if the number of denied users decides whether they leave the nodes. */
+  constructor(
+    intervalMs: number,
+    needsTotal: boolean,
+    signal: AbortSignal,
+    query: typeof runQuery = runQuery,
+  ) {
     this.#intervalMs = intervalMs;
+    this.#needsTotal = needsTotal;
     this.#signal = signal;
+    this.#query = query;
   }
 
   /** Returns why the last round gave no decision, if it gave none. */
@@ -37,16 +47,21 @@ export class AccessChecks {
   async apply(users: readonly HeadUser[], previous: readonly HeadUser[]): Promise<HeadUser[]> {
     const refusals = new Map(previous.map(({ name, refusal }) => [name, refusal]));
     this.#dueMs = new Map(users.map(({ name }) => [name, this.#dueMs.get(name) ?? 0]));
-    const due = [...this.#dueMs]
-      .filter(([, dueMs]) => dueMs <= performance.now())
-      .toSorted(([, left], [, right]) => left - right)
-      .slice(0, usersPerRound)
-      .map(([name]) => name);
-    const results = due.length === 0 ? [] : await this.#ask(due);
-    for (const [index, result] of results.entries()) {
-      const name = due[index] ?? "";
-      this.#dueMs.set(name, performance.now() + this.#intervalMs);
-      if (decisions.has(result)) refusals.set(name, decisions.get(result));
+    const queue = [...this.#dueMs].toSorted(([, left], [, right]) => left - right);
+    const deniedAmong = (names: readonly string[]): number =>
+      names.filter((name) => refusals.get(name) === "denied").length;
+    let count = queue.slice(0, usersPerRound).filter(([, dueMs]) => dueMs <= performance.now()).length;
+    while (count > 0 && queue.length > 0) {
+      const names = queue.splice(0, count).map(([name]) => name);
+      const deniedBefore = deniedAmong(names);
+      for (const [index, result] of (await this.#ask(names)).entries()) {
+        const name = names[index] ?? "";
+        this.#dueMs.set(name, performance.now() + this.#intervalMs);
+        if (decisions.has(result)) refusals.set(name, decisions.get(result));
+      }
+      // Many new denials may come from a rule that denies most users, and then none of them must leave, not even for a round.
+      const isWave = deniedAmong(names) - deniedBefore > Math.max(1, names.length / 4);
+      count = isWave && this.#needsTotal ? usersPerRound : 0;
     }
     return users.map((user) => {
       const refusal = refusals.get(user.name);
@@ -56,7 +71,7 @@ export class AccessChecks {
 
   async #ask(names: readonly string[]): Promise<number[]> {
     try {
-      const output = await runQuery(
+      const output = await this.#query(
         [...libraryQuery, "access", templateDirectory("pam")],
         names,
         this.#signal,

@@ -92,7 +92,11 @@ export class HeadAccounts {
         if (!signal.aborted) log.warn({ error: messageOf(error) }, "cannot list the home directories");
       },
     });
-    this.#access = new AccessChecks(this.#pollMs * pollsPerAccessCheck, signal);
+    this.#access = new AccessChecks(
+      this.#pollMs * pollsPerAccessCheck,
+      accounts.checkAccess === true,
+      signal,
+    );
     this.#cacheFile = join(stateDirectory, "accounts.json");
     this.#log = log;
     this.#denied = new DeniedUsers(accounts.checkAccess);
