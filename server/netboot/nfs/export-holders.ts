@@ -78,8 +78,11 @@ export async function surveyExports(config: Config): Promise<Sights> {
 function objection(holders: Holders, head: string, { mounts, isShared: shared }: Sight): string | undefined {
   const mount = holders[head];
   if (shared && (mount ?? holders[anyHead]) !== undefined) return undefined;
+  // A file system that is mounted below the former mount point is there on purpose.
   if (mount !== undefined)
-    return mounts.includes(mount) ? undefined : `needs the mount ${mount}, which is missing`;
+    return mounts.some((each) => isWithin(mount, each))
+      ? undefined
+      : `needs the mount ${mount}, which is missing`;
   return anyHead in holders ? "is not mounted from its file server" : "has its files on another head";
 }
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { test, type TestContext } from "node:test";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import {
@@ -81,4 +82,12 @@ test("a mount point is not exported in place of its file system", async (t) => {
     await leftOut(undefined, undefined, { ...config, exports: [data] }),
     `${path} is not mounted from its file server,${data.path} needs the mount ${data.path}, which is missing`,
   );
+});
+
+test("a file system below the former mount point is no substitute", async (t) => {
+  const { config, path, start, foreign, row } = await setUp(t);
+  await row.save({ writer: "a", writable: { [path]: { a: "/", b: dirname(path) } }, readOnly: {} });
+  const holders = await start("a");
+  assert.deepEqual(holders.lostTo(config, "b", foreign({ mounts: ["/"] })), [path]);
+  assert.deepEqual(holders.lostTo(config, "b", foreign({ mounts: ["/", path] })), []);
 });
