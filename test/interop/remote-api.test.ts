@@ -78,9 +78,9 @@ test("the command line on another host manages the head over TLS", async (t) => 
 });
 
 /** Returns the command of a regular user's server, which prints the requests that it receives. */
-function usersServer(address: string): string[] {
+function usersServer(address: string, reusePort = false): string[] {
   const program = `process.setuid(1500);
-    http.createServer((request, out) => out.end(console.log(request.headers))).listen(8470, "${address}", () => console.log("open"))`;
+    http.createServer((request, out) => out.end(console.log(request.headers))).listen({ port: 8470, host: "${address}", reusePort: ${reusePort} }, () => console.log("open"))`;
   return [process.execPath, "-e", program];
 }
 
@@ -131,7 +131,18 @@ test("a reserved port admits the head and no user, also while the head is stoppe
     );
   const request = () =>
     rack.exec(rack.head, ["curl", "-s0", "http://127.0.0.1:8470/metrics"], { reject: false });
+  const assertReserved = async (): Promise<void> => {
+    for (const address of ["127.0.0.1", "::1", "0.0.0.0", "::"]) {
+      const attempt = await rack.exec(rack.head, usersServer(address, true), {
+        reject: false,
+        timeout: scaled(60_000),
+      });
+      assert.match(attempt.stderr, /EADDRINUSE/, address);
+    }
+  };
   const first = await reserve();
+  // No head has listened yet, as on a standby.
+  await assertReserved();
   await head.start();
   assert.match((await request()).stdout, /"unauthenticated"/);
   // The head restarts the unit of the reservation while it listens.
@@ -139,13 +150,7 @@ test("a reserved port admits the head and no user, also while the head is stoppe
   await reserve();
   await head.stop();
   assert.equal((await request()).exitCode, 7);
-  for (const address of ["127.0.0.1", "::1", "0.0.0.0", "::"]) {
-    const attempt = await rack.exec(rack.head, usersServer(address), {
-      reject: false,
-      timeout: scaled(60_000),
-    });
-    assert.match(attempt.stderr, /EADDRINUSE/, address);
-  }
+  await assertReserved();
 });
 
 test("doctor reports a certificate that expires soon, or whose key is missing or belongs to another", async (t) => {

@@ -89,8 +89,10 @@ export function createApiListener(
     if (taken !== undefined) throw portInUse(taken.port, ownerOfPort(taken.port));
     for (const { address: host, port } of places)
       await listen({ host, port: address()?.port ?? port, reusePort: true });
-    // The configuration may name another port than when the unit started.
-    if (portUnit !== undefined) reserving = execa("systemctl", ["restart", portUnit], { reject: false });
+    // The configuration may name another port than when the unit started. systemd runs this job after a pending stop of the head, so
+    // the head must not wait for it.
+    if (portUnit !== undefined)
+      reserving = execa("systemctl", ["restart", "--no-block", portUnit], { reject: false });
   }
 
   async function open(): Promise<void> {

@@ -46,6 +46,7 @@ const SO_RCVBUF = 8;
 const SO_REUSEPORT = 15;
 const SO_SNDBUFFORCE = 32;
 const SO_RCVBUFFORCE = 33;
+const SHUT_RDWR = 2;
 const IPPROTO_IP = 0;
 const IP_FREEBIND = 15;
 const IPV6_V6ONLY = 26;
@@ -95,8 +96,10 @@ export function deviceTcpListener(place: DeviceAddress): { fd: number } {
 /** Returns a TCP socket that is bound but does not listen. With `reusesPort`, only its own user can then listen there. */
 export function deviceTcpReservation(place: DeviceAddress): number {
   const libc = sharedLibc();
-  const fd = openBound(libc, SOCK_STREAM, place);
-  // The option lets the socket bind beside closing connections, but would let every user listen beside it.
+  // SO_REUSEADDR lets the socket bind beside closing connections, but would let every user listen beside it. Linux also remembers
+  // that option for the port until a socket has listened there (fastreuse in net/ipv4/inet_connection_sock.c).
+  const { fd } = deviceTcpListener(place);
+  check(libc, libc.shutdown(fd, SHUT_RDWR), fd, "shutdown", place);
   setInteger(libc, fd, SO_REUSEADDR, 0, place);
   return fd;
 }
