@@ -57,7 +57,6 @@ export function createApiListener(
   let status: ListenerStatus | undefined;
   let certificate: ServedCertificate | undefined;
   let loop: Loop | undefined;
-  let reserving: Promise<unknown> | undefined;
   const address = (): AddressInfo | undefined => servers[0]?.server.address() as AddressInfo | undefined;
   const isOpen = (): boolean => status !== undefined && "url" in status;
 
@@ -92,7 +91,7 @@ export function createApiListener(
     // The configuration may name another port than when the unit started. systemd runs this job after a pending stop of the head, so
     // the head must not wait for it.
     if (portUnit !== undefined)
-      reserving = execa("systemctl", ["restart", "--no-block", portUnit], { reject: false });
+      await execa("systemctl", ["restart", "--no-block", portUnit], { reject: false });
   }
 
   async function open(): Promise<void> {
@@ -135,7 +134,7 @@ export function createApiListener(
       });
     },
     stop: async () => {
-      await Promise.all([loop?.stop(), reserving]);
+      await loop?.stop();
       status = certificate = undefined;
       await close();
     },
