@@ -50,8 +50,8 @@ export class BackupUseCases {
     }
   }
 
-  /** Renews the dump that backups copy. If that fails, the backup gets the previous dump, and the result names what it lacks. */
-  async #dumpAccounting(mayTakeLong: boolean): Promise<Omission[]> {
+  /** Renews the dump that backups copy. If that fails, the backup gets the previous dump, and is incomplete. */
+  async #dumpAccounting(isAutomatic: boolean): Promise<Omission[]> {
     const { slurm, running } = this.#deps;
     const { database, dumps, dump } = slurm.layout.accounting;
     const isOn = slurm.setup?.accounting === true;
@@ -64,14 +64,18 @@ export class BackupUseCases {
       () => ({ error: undefined }),
       (error: unknown) => ({ error: messageOf(error) }),
     );
-    const { error } = (await (mayTakeLong
-      ? outcome
-      : unlessAborted(outcome, AbortSignal.timeout(dumpPatienceMs)))) ?? {
-      error: "the dump is still being written; back up again later",
-    };
+    const ended = await (isAutomatic ? outcome : unlessAborted(outcome, AbortSignal.timeout(dumpPatienceMs)));
+    const { error } = ended ?? { error: "the dump is still being written; back up again later" };
     if (error === undefined) return [];
     const dumpedAtMs = statSync(dump, { throwIfNoEntry: false })?.mtimeMs;
     const since = dumpedAtMs === undefined ? "" : ` since ${formatTime(dumpedAtMs)}`;
-    return [{ path: database, reason: `Slurm's accounting records${since} (${error})` }];
+    // The previous dump has to do for a stopped head and for a large database, which would otherwise never have a complete backup.
+    const hasFailed = (accounting !== undefined && ended !== undefined) || dumpedAtMs === undefined;
+    // The backup after the head's start must not report a problem until the next night.
+    const isEarly = isAutomatic && accounting?.status().starting === true;
+    const failed = isOn && existsSync(database) && hasFailed && !isEarly;
+    return [
+      { path: database, reason: `Slurm's accounting records${since} (${error})`, ...(failed && { failed }) },
+    ];
   }
 }

@@ -135,7 +135,9 @@ test("jobs start while the database is down, also after a restart of the head, a
   await head.start();
   await accountingIs(/^false MariaDB died/);
   assert.match((await head.provision("status")).stdout, /^problem +Slurm: accounting is not running/m);
-  assert.match(await provision("backup"), /accounting records since .*MariaDB is not running/);
+  const incomplete = await head.provision("backup");
+  assert.match(incomplete.stderr, /incomplete: .*accounting records since .*MariaDB is not running/);
+  assert.equal(incomplete.exitCode, 1);
   await runsJob("while-down");
   renameSync(`${file}.intact`, file);
   await accountingIs(/^true/);

@@ -18,6 +18,7 @@ import promises from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { BackupUseCases } from "../../../server/admin/use-cases/backups.ts";
 import type { RestoreResult } from "../../../server/cli/commands/backups/restore-head.ts";
 import { loadConfig } from "../../../server/state/config/load.ts";
 import { limits } from "../../../server/base/lib/limits.ts";
@@ -304,6 +305,37 @@ test("a backup holds the dump of Slurm's accounting beyond the limit on a file, 
   put(dump, "newer");
   await head.run("restore", file);
   assert.equal(readFileSync(dump, "utf8"), "newer");
+});
+
+test("a failed dump of Slurm's accounting makes a backup incomplete, unless none was due", async (t) => {
+  const { head } = await scene(t);
+  await head.withCore(async (core) => {
+    const { layout } = core.slurm;
+    const isIncomplete = async (
+      kind: "manual" | "automatic",
+      { isOn = true, runs = true, starting = false },
+    ) => {
+      const accounting = { dump: () => Promise.reject(new Error("disk full")), status: () => ({ starting }) };
+      const slurm = { layout, setup: { accounting: isOn } };
+      const running = () => (runs ? { slurm: { accounting } } : undefined);
+      const backups = new BackupUseCases({ ...core, slurm, running } as never);
+      const { omitted } = await backups.create(kind);
+      assert.equal(
+        omitted.some(({ failed }) => failed),
+        backups.failure !== undefined,
+      );
+      return backups.failure !== undefined;
+    };
+    assert.equal(await isIncomplete("manual", {}), false, "there is no database yet");
+    mkdirSync(layout.accounting.database, { recursive: true });
+    assert.equal(await isIncomplete("manual", { runs: false }), true, "there is no earlier dump");
+    put(layout.accounting.dump, "earlier");
+    assert.equal(await isIncomplete("manual", { starting: true }), true);
+    assert.equal(await isIncomplete("automatic", {}), true);
+    assert.equal(await isIncomplete("automatic", { starting: true }), false);
+    assert.equal(await isIncomplete("manual", { runs: false }), false);
+    assert.equal(await isIncomplete("manual", { isOn: false }), false);
+  });
 });
 
 test("the head's link to its programs is not backed up with the configuration's directory", async (t) => {

@@ -20,7 +20,7 @@ import { omissionLines } from "./omissions.ts";
 
 const text: CommandText = {
   summary: "back up the database and the configuration",
-  description: `Writes one verified file with the database (inventory, history, boot events and private keys), the configuration directory, your templates, the TLS certificates of the API and of HTTP services, and the other files that a new head needs. Links are followed. It works whether or not the head is running, and a backup to another disk works while the state disk is full. The command lists what is not included, such as the images and the shared directory. If it leaves out a file because of a limit or an error, it writes the rest and exits with 1.
+  description: `Writes one verified file with the database (inventory, history, boot events and private keys), the configuration directory, your templates, the TLS certificates of the API and of HTTP services, and the other files that a new head needs. Links are followed. It works whether or not the head is running, and a backup to another disk works while the state disk is full. The command lists what is not included, such as the images and the shared directory. If it leaves out a file because of a limit or an error, or cannot dump Slurm's accounting, it writes the rest and exits with 1.
 
 Without a destination, the backup goes to the directory "backups" in the state directory, which retains the newest 14 manual and 14 automatic backups. The destination can be a file or a directory; no backup is ever deleted there. Only the owner can read the backup. Keep a copy on another machine.`,
   examples: [
@@ -58,7 +58,7 @@ export function addBackup(program: Command, context: CliContext): void {
     const incomplete = incompleteText(omitted);
     if (incomplete !== undefined)
       throw new AppError("environment", `the backup is incomplete: ${incomplete}`, {
-        hint: "make it readable, or move it out of the head's directories if the head does not need it",
+        hint: "fix the cause, and back up again; a file that the head does not need can move out of its directories",
       });
   });
 }
