@@ -1,6 +1,6 @@
 import { messageOf } from "../../base/lib/errors.ts";
 import { type ImageVersion, referenceOf } from "../../state/model/image.ts";
-import { ancestryOf, originOf } from "./ancestry.ts";
+import { ancestryOf } from "./ancestry.ts";
 import { comparePackages, type PackageChanges } from "./package-changes.ts";
 import { packageFormatOf, type QueryOptions } from "./packages.ts";
 import { createImageCatalog } from "./versions.ts";
@@ -15,9 +15,6 @@ export async function compareWithFormer(
   const catalog = createImageCatalog(options.store);
   const [before, after] = [ancestryOf(former, catalog), ancestryOf(result, catalog)];
   const notes: string[] = [];
-  const isCopy = result.source === former.source || after.base?.reference === referenceOf(former);
-  if (originOf(former) === "shell" && !isCopy)
-    notes.push(`${referenceOf(result)} lacks the changes that shell-image made in ${referenceOf(former)}`);
   if (after.packagesAtMs < before.packagesAtMs) {
     notes.push(
       `${referenceOf(result)} has older packages than ${referenceOf(former)}; for the latest, build it with --update`,

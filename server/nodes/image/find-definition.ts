@@ -20,13 +20,16 @@ export type SiteDefinitions = {
   siteDirectory: string;
   /** A temporary copy of the applied definitions that are in effect. */
   appliedDirectory?: string | undefined;
+  /** Why the applied definitions are unknown. It is thrown only for a build that looks a definition up. */
+  appliedError?: AppError | undefined;
 };
 
 /** Returns the directory with the site's definition of an image, if it has one. */
 export function findSiteDefinition(
-  { siteDirectory, appliedDirectory }: SiteDefinitions,
+  { siteDirectory, appliedDirectory, appliedError }: SiteDefinitions,
   name: string,
 ): string | undefined {
+  if (appliedError !== undefined) throw appliedError;
   return (appliedDirectory && findDefinition(appliedDirectory, name)) ?? findDefinition(siteDirectory, name);
 }
 

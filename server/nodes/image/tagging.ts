@@ -7,6 +7,7 @@ import { heldVersions, idRefusal, idRemedy, ownerChanges, promotion } from "./he
 import { offerToActiveHead } from "./offer.ts";
 import type { BuildProgress } from "./progress.ts";
 import { withdrawnVersions } from "./reuse.ts";
+import { lostEditsText } from "./shell-edits.ts";
 import { waitForStandby } from "./standby.ts";
 import { confirmTag, moveTag } from "./tags.ts";
 import { createImageCatalog, manifestOf, storedVersion } from "./versions.ts";
@@ -20,8 +21,13 @@ type Options = {
   signal: AbortSignal;
 };
 
-/** A version without a tag is only the base of another. `cached` is true if the version was there before. */
-type Tagging = { version: ImageVersion; tag: string | undefined; cached?: boolean };
+/**
+ * A version without a tag is only the base of another. `cached` is true if the version was there before, and `isImported` if the
+ * administrator has supplied it as a file.
+ */
+type Tagging = { version: ImageVersion; tag: string | undefined; cached?: boolean; isImported?: boolean };
+
+const editRemedy = "put those changes into the image's definition, and build again; to discard them";
 
 /** Like `tagVersions`, for one version. */
 export async function tagVersion(
@@ -35,7 +41,7 @@ export async function tagVersion(
 /**
  * Tags versions as soon as the other head has them too, if there is one, and names what they change for the nodes.
  * @throws AppError before any tag moves, if one of them cannot boot, has IDs that have changed by accident, or would become
- * current without drivers that nodes have now
+ * current without drivers or edits of shell-image that nodes have now
  */
 export async function tagVersions(taggings: readonly Tagging[], options: Options): Promise<void> {
   const { store } = options;
@@ -66,7 +72,7 @@ function settleHeldVersions(taggings: readonly Tagging[], store: string): void {
 
 /** Checks a version, and reports what it changes. Returns why it must not get its tag; `remedy` introduces the promotion. */
 function review(
-  { version: image, tag }: Tagging,
+  { version: image, tag, isImported = false }: Tagging,
   { store, onNote }: Options,
 ): { text: string; remedy: string } | undefined {
   if (tag === undefined) return undefined;
@@ -85,6 +91,11 @@ function review(
   if (tag === currentTag && lost.length > 0) return { text, remedy: `${remedy}; if no node needs them` };
   const refusal = idRefusal(formers, image);
   if (refusal !== undefined) return { text: refusal, remedy: `${idRemedy}; to accept the new IDs` };
+  const replaced = isImported ? [] : formers.slice(0, tag === currentTag ? 1 : 2);
+  for (const edits of replaced.flatMap((each) => lostEditsText(each, image, catalog) ?? [])) {
+    if (tag === currentTag) return { text: edits, remedy: editRemedy };
+    onNote?.(edits);
+  }
   if (lacking.length > 0) onNote?.(`${text}; ${remedy}`);
   const changes = former === undefined ? [] : ownerChanges(former, image).map((change) => change.text);
   if (changes.length > 0)

@@ -43,11 +43,6 @@ function stepsFor(
     throw new AppError("environment", unreadable.message, { hint: unreadable.hint });
   const context = { ...options, tag: sourceTag };
   const previous = previousVersion(name, context);
-  const replaced = catalog.find(`${name}:${tag ?? currentTag}`, architecture);
-  if (replaced !== undefined && replaced.version !== previous?.version && originOf(replaced) === "shell")
-    options.onNote?.(
-      `the new ${name}:${tag} lacks the changes that shell-image made in ${referenceOf(replaced)}`,
-    );
   if (previous?.architecture === architecture) {
     const reason = whyNotRebuilt(previous, context);
     const changesRecipe =
@@ -55,7 +50,7 @@ function stepsFor(
     if (reason !== undefined && !changesRecipe) return [upgradeStep(previous, reason, tag)];
     if (originOf(previous) === "shell") {
       throw new AppError("conflict", `cannot change and update ${name} at once, because ${reason}`, {
-        hint: `provision build-image ${name} --update, which keeps those changes; a build without --update discards them`,
+        hint: `provision build-image ${name} --update, which keeps those changes; a build without --update lacks them`,
       });
     }
   }

@@ -132,7 +132,12 @@ test(
     for (const file of ["etc/munge/munge.key", "var/lib/apt/lists"])
       assert.ok(!has(edited.version, file), file);
 
-    const rebuilt = await images.create(["build-image", "small"]);
+    const held = await images.run(["build-image", "small"]);
+    assert.match(
+      held.stderr,
+      /lacks the changes that shell-image made .*\/etc\/after-apt.* no tag has moved/,
+    );
+    const rebuilt = await images.create(["build-image", "small", "--tag", "canary"]);
     assert.deepEqual([rebuilt.cached, rebuilt.version.version], [true, version.version]);
   },
 );

@@ -64,7 +64,10 @@ export async function runImageCampaign(small: SmallImage, seed: number, count: n
     const source = words.includes("--update") ? small.find(`work@${newerOf(tag)}`) : undefined;
     const { exitCode, stderr } = await small.run(`${words} --tag ${tag}`, input);
     if (exitCode !== 0) {
-      assert.ok(hadDriver && tag === "current" && /acme/.test(stderr), stderr);
+      const hadEdits =
+        before?.source?.startsWith("shell in ") === true && /^build-image (?!.*--update)/.test(words);
+      const isHeld = (hadDriver && /acme/.test(stderr)) || (hadEdits && /shell-image made/.test(stderr));
+      assert.ok(tag === "current" && isHeld, stderr);
       return false;
     }
     const { version, kernelVersion } = small.find(`work:${tag}`);

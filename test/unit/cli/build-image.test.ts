@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { headDirectory } from "./fake-head.ts";
@@ -48,6 +48,21 @@ describe("provision build-image", { concurrency: 2 }, () => {
     const { status, stderr } = await provision(words);
     assert.match(stderr, new RegExp(other));
     assert.ok(status === 1 || status === 2, stderr);
+  });
+
+  it("only a build that looks up a definition needs the applied ones", async (context) => {
+    const { directory, config } = headDirectory(context);
+    mkdirSync(join(directory, "state"), { recursive: true });
+    writeFileSync(join(directory, "state/provision.db"), "damaged".repeat(1000));
+    writeFileSync(join(directory, "image.yaml"), "from: work\n");
+    const build = (...words: string[]) => provision(["build-image", "work", ...words, "--config", config]);
+    const refused = await build();
+    assert.match(refused.stderr, /^provision: cannot read the applied image definitions: .*--definition/s);
+    assert.equal(refused.status, 1);
+    assert.match(
+      (await build("--definition", directory)).stderr,
+      /^provision: work cannot be built from itself/,
+    );
   });
 
   it("a configuration that was named must be there", async () => {

@@ -55,6 +55,21 @@ test("an invalid mirror is refused, and its password is not shown", (t) => {
   );
 });
 
+test("a configuration that cannot be loaded is refused, unless --mirror names the server", (t) => {
+  const { config } = headDirectory(t);
+  appendFileSync(config, "mirrors: [\n");
+  const context = { env: {} };
+  const given = (options: object) =>
+    mirrorSettings({
+      options: { config, ...options },
+      context,
+      terminal: { err: () => {} },
+    } as unknown as Run);
+  assert.throws(() => given({}), /cannot read the configured mirrors/);
+  assert.deepEqual(given({ mirror: ["http://a/debian"] }), { distribution: "http://a/debian" });
+  assert.deepEqual(given({ dryRun: true }), {});
+});
+
 test("a mirror without a name applies only to the distribution that is built", () => {
   const rocky = { name: "Rocky", family: "rpm", ids: ["rocky"] } as const;
   const mirrors = { distribution: "http://a/rocky", debian: "http://a/debian" };

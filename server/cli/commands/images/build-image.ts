@@ -55,7 +55,7 @@ A build takes a few minutes and needs root, the distribution's repositories or a
   ],
   exitStatus: [
     "0  the version exists and is tagged",
-    "1  the build failed, or its new kernel lacks a driver; the image keeps its tags",
+    "1  the build failed, or lacks a driver or edits of shell-image; the image keeps its tags",
     "2  usage error or invalid image definition",
   ],
 };

@@ -62,10 +62,12 @@ export function addImportImage(program: Command, context: CliContext): void {
         hint: "a name of up to 63 lower-case letters, digits, dots and hyphens, such as fedora-43",
       });
     }
-    const settings = nodeImageSettings(run, run.options.definition);
     const keepTag = run.options.keepTag === true;
     const { isImageFile } = await import("../../../nodes/image/transfer/image-file.ts");
-    if (isImageFile(source)) {
+    const isExported = isImageFile(source);
+    // The import of an exported file downloads nothing.
+    const settings = nodeImageSettings(run, run.options.definition, isExported ? {} : undefined);
+    if (isExported) {
       const { importImageFile } = await import("./import-file.ts");
       const { data, lines } = await importImageFile(run, {
         ...settings,

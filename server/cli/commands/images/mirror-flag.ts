@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { messageOf } from "../../../base/lib/errors.ts";
+import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { requireDirectory } from "../../../nodes/image/mirrors/locations.ts";
 import { loadConfig } from "../../../state/config/load.ts";
 import {
@@ -45,13 +45,16 @@ export function mirrorSettings(run: Run<MirrorFlag>): Mirrors {
   return mirrors;
 }
 
-/** With --image-store, a build needs no configuration, so one that cannot be loaded is only a warning here. */
-function configured(run: Run): Mirrors {
+/** @throws AppError if the configuration cannot be loaded, because the build would then download from servers that the site may avoid */
+function configured(run: Run<MirrorFlag>): Mirrors {
   const file = siteConfigFile(run);
   try {
     return existsSync(file) ? loadConfig(file).mirrors : {};
   } catch (error) {
-    run.terminal.err(`provision: warning: the configured mirrors are not used: ${messageOf(error)}`);
+    const message = `cannot read the configured mirrors: ${messageOf(error)}`;
+    if (run.options.mirror === undefined && run.options.dryRun !== true)
+      throw new AppError("environment", message, { hint: `correct ${file}, or name a mirror with --mirror` });
+    run.terminal.err(`provision: warning: ${message}`);
     return {};
   }
 }

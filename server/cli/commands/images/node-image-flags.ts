@@ -49,7 +49,7 @@ export type NodeImageSettings = {
 };
 
 /** Resolves the flags. */
-export function flagSettings(run: Run<NodeImageFlags>): NodeImageSettings {
+export function flagSettings(run: Run<NodeImageFlags>, mirrors = mirrorSettings(run)): NodeImageSettings {
   const { options, context } = run;
   return {
     store: options.imageStore ?? imageStoreOf(run),
@@ -57,7 +57,7 @@ export function flagSettings(run: Run<NodeImageFlags>): NodeImageSettings {
     architecture: options.architecture ?? hostArchitecture,
     tag: options.tag ?? currentTag,
     environment: context.env,
-    mirrors: mirrorSettings(run),
+    mirrors,
   };
 }
 
@@ -68,8 +68,9 @@ export function flagSettings(run: Run<NodeImageFlags>): NodeImageSettings {
 export function nodeImageSettings(
   run: Run<NodeImageFlags>,
   definition: string,
+  mirrors?: Mirrors,
 ): NodeImageSettings & { definitionDirectory: string } {
   const definitionDirectory = findDefinition(imageDefinitions, definition);
   if (definitionDirectory === undefined) throw noSuchDefinition(definition, [imageDefinitions]);
-  return { definitionDirectory, ...flagSettings(run) };
+  return { definitionDirectory, ...flagSettings(run, mirrors) };
 }

@@ -11,28 +11,31 @@ import { siteConfigFile } from "./image-store.ts";
 /** Provides the applied image definitions as files, and the directory of those beside the configuration file. */
 export async function openSiteDefinitions(run: Run): Promise<{ directories: SiteDefinitions } & Disposable> {
   const siteDirectory = siteDefinitions(siteConfigFile(run));
-  const entries = await appliedEntries(run);
+  const { entries = [], appliedError } = await appliedEntries(run);
   const applied = entries.length === 0 ? undefined : unpackDefinitions(entries);
   return {
-    directories: { siteDirectory, appliedDirectory: applied?.path },
+    directories: { siteDirectory, appliedDirectory: applied?.path, appliedError },
     [Symbol.dispose]: () => applied?.[Symbol.dispose](),
   };
 }
 
-async function appliedEntries(run: Run): Promise<SiteEntry[]> {
+async function appliedEntries(run: Run): Promise<{ entries?: SiteEntry[]; appliedError?: AppError }> {
   // Images can also be built on a machine without a head.
-  if (run.remote() !== undefined || !existsSync(run.configFile())) return [];
+  if (run.remote() !== undefined || !existsSync(run.configFile())) return {};
   const { stateDirectory, socket } = run.config();
   try {
-    if (!existsSync(databaseFile(stateDirectory)) && !(await headListens(socket))) return [];
+    if (!existsSync(databaseFile(stateDirectory)) && !(await headListens(socket))) return {};
     const { files, outranked } = await run.head((head) => head.call("GET /api/v1/cluster/files"));
     // A definition can use a shared file such as ../keys/site.asc, so only the file that makes a directory a definition is left out.
     const hidden = new Set(outranked.filter((path) => path.endsWith("/image.yaml")));
-    return files.filter(({ path }) => kindOf(path) === "image" && !hidden.has(path));
+    return { entries: files.filter(({ path }) => kindOf(path) === "image" && !hidden.has(path)) };
   } catch (error) {
-    // A build needs no working head, and a dry run needs no privileges.
     if (!(error instanceof AppError)) throw error;
-    run.terminal.err(`provision: warning: the applied image definitions are ignored: ${error.message}`);
-    return [];
+    const message = `cannot read the applied image definitions: ${error.message}`;
+    const hint = `${error.hint ?? "provision doctor"}; or name the definition with build-image --definition DIRECTORY`;
+    if (run.options.dryRun !== true) return { appliedError: new AppError("environment", message, { hint }) };
+    // A dry run needs no privileges.
+    run.terminal.err(`provision: warning: ${message}`);
+    return {};
   }
 }

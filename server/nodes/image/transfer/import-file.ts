@@ -52,7 +52,10 @@ export async function importFile(given: FileImport): Promise<BuildResult> {
   await using handle = await open(options.file);
   const planned = await plan(handle, options);
   const version = planned.known ?? (await addVersion(handle, planned, options));
-  return { version: await tagVersion({ version }, options), cached: planned.known !== undefined };
+  return {
+    version: await tagVersion({ version, isImported: true }, options),
+    cached: planned.known !== undefined,
+  };
 }
 
 async function plan(handle: FileHandle, options: FileImport): Promise<Plan> {

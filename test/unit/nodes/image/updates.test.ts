@@ -11,6 +11,7 @@ import { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
 import type { Manifest } from "../../../../server/nodes/image/manifest.ts";
 import { updateStatus } from "../../../../server/nodes/image/outdated.ts";
 import type { BuildRequest } from "../../../../server/nodes/image/recipe.ts";
+import { tagVersion } from "../../../../server/nodes/image/tagging.ts";
 import { moveTag } from "../../../../server/nodes/image/tags.ts";
 import { planUpdate } from "../../../../server/nodes/image/update-plan.ts";
 import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
@@ -157,7 +158,7 @@ test("doctor, the dashboard and the metrics name an outdated image", async (t) =
 });
 
 test("an update rebuilds the chain with its added packages, and ignores a base's canary", (t) => {
-  const { add, steps, options } = storeOf(t);
+  const { add, steps } = storeOf(t);
   const base = add("debian-13", 9, "current", { additions: { packages: ["slurmd"] } });
   add("debian-13", 1, "canary", { source: `shell in ${base}` });
   add("top", 7, "current", on(add("middle", 8, "current", on(base))));
@@ -166,9 +167,6 @@ test("an update rebuilds the chain with its added packages, and ignores a base's
     "build middle canary gcc",
     "build top canary gcc",
   ]);
-  const notes: string[] = [];
-  planUpdate({ name: "top" }, { ...options, onNote: (note) => notes.push(note) });
-  assert.match(notes.join("\n"), /^the new debian-13:canary lacks the changes that shell-image made/);
   assert.deepEqual(steps("busybox"), ["build debian-13 canary slurmd", "build busybox canary"]);
   assert.deepEqual(steps("el", { from: "rocky-9" }), ["build rocky-9 canary", "build el canary"]);
   assert.deepEqual(steps("pinned", { from: base }), [`upgrade ${base}`, "build pinned canary"]);
@@ -209,7 +207,50 @@ test("a later build keeps the updated base, until that is rolled back", (t) => {
   assert.deepEqual(findBase("work", "debian-13", options, []), find(old));
 });
 
-test("a build reports that it lacks shell edits or newer packages", async (t) => {
+test("a build becomes current only if it has the edits of a shell", async (t) => {
+  const { add, find, store } = storeOf(t);
+  let days = 20;
+  const version = (files: Record<string, string>, tag?: string, fields = {}): ImageVersion => {
+    const image = find(add("work", (days -= 1), tag, fields));
+    writeFiles(image.root, files);
+    return image;
+  };
+  const original = version({ "etc/passwd": "a:x:5:0:::\n", "etc/motd": "old\n", "etc/unwanted": "" });
+  const edits = { "etc/passwd": "a:x:6:0:::\n", "etc/motd": "new\n", "opt/tool": "1" };
+  const first = version(edits, undefined, { source: `shell in ${referenceOf(original)}` });
+  const edited = version({ ...edits, "etc/passwd-": "backup" }, "current", {
+    source: `shell in ${referenceOf(first)}`,
+  });
+  const notes: string[] = [];
+  const options = {
+    store,
+    onProgress: () => {},
+    onNote: (note: string) => notes.push(note),
+    signal: t.signal,
+  };
+  const tag = (image: ImageVersion, name = "current") =>
+    tagVersion({ version: image }, { ...options, tag: name });
+
+  const lacking = version({ ...edits, "etc/motd": "other\n", "etc/unwanted": "" });
+  await assert.rejects(
+    tag(lacking),
+    /shell-image made in \S+: \/etc\/motd, \/etc\/unwanted; .* no tag has moved/,
+  );
+  assert.equal(find("work").version, edited.version);
+  assert.deepEqual((await tag(lacking, "canary")).tags, ["canary"]);
+  assert.match(notes.join(), /lacks the changes that shell-image made/);
+
+  const complete = version({ ...edits, "etc/passwd": "a:x:6:0:::\nb:x:7:0:::\n" });
+  assert.deepEqual((await tag(complete)).tags, ["current"]);
+
+  version({}, "current", { source: "shell in work@20200101-00000000" });
+  const imported = version({});
+  await assert.rejects(tag(imported), /shell-image made in \S+; it is stored/);
+  await tagVersion({ version: imported, isImported: true }, { ...options, tag: "current" });
+  assert.equal(find("work").version, imported.version);
+});
+
+test("a build reports that it lacks newer packages", async (t) => {
   const { add, find, store } = storeOf(t);
   const former = add("work", 2, "current", { source: `shell in ${add("work", 3)}` });
   const result = add("work", 1, "current", on(add("debian-13", 50)));
@@ -218,7 +259,7 @@ test("a build reports that it lacks shell edits or newer packages", async (t) =>
     signal: t.signal,
     environment: {},
   });
-  assert.match(notes.join("\n"), /lacks the changes that shell-image made.*\n.*has older packages/);
+  assert.match(notes.join("\n"), /has older packages/);
 });
 
 test("diff-images lists the packages that differ, and refuses a version without a list", async (t) => {
