@@ -40,6 +40,7 @@ test("a node that waits for a check is not ready, status and why name the check,
   core.useCases.nodeReports.phase(node, { phase: "root" });
   core.useCases.nodeReports.phase(node, {
     phase: "waiting",
+    unlimitedWait: "check",
     message: "the health check gpfs (down\u001b[2J)",
   });
   assert.equal(isUnready(core.tracker, node), true);
