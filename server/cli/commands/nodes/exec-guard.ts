@@ -5,7 +5,8 @@ import { shellQuoted } from "../../../base/lib/shell-quote.ts";
 
 /**
  * The script needs only what BusyBox has. After a cut, it kills the process groups that hold the pipe's read end. If no byte has
- * arrived, the input was most likely inherited and unused, so the script leaves the command running and keeps the pipe open.
+ * arrived, the input was most likely inherited and unused. If the login shell has exited, the command has finished, and the readers
+ * are its daemons. In both cases, the script leaves them running and keeps the pipe open.
  */
 const relay = `
 exec <&3 3<&- 2>/dev/null
@@ -24,7 +25,7 @@ readers() {
   done
 }
 while groups=$(readers); [ -n "$groups" ]; do
-  if [ -n "$has_data" ]; then
+  if [ -n "$has_data" ] && kill -0 $$; then
     own=$(group_of /proc/self)
     kill -s KILL -- $(for group in $groups; do [ "$group" = "$own" ] || echo "-$group"; done) 0
   fi
@@ -32,9 +33,12 @@ while groups=$(readers); [ -n "$groups" ]; do
 done
 `;
 
-/** Returns the command line that runs a script with framed input. The relay is in the background, so that an endless input delays nothing. */
+/**
+ * Returns the command line that runs a script with framed input. The relay is in the background, so that an endless input delays nothing.
+ * The script needs a new shell: a subshell has another `$$`, and in bash it would pass the input on to its background jobs.
+ */
 export function guarded(script: string): string {
-  return `{ (${relay}) & } 3<&0 | eval ${shellQuoted(script)}`;
+  return `{ (${relay}) & } 3<&0 | "$0" -c ${shellQuoted(script)}`;
 }
 
 /** Returns a piece of the input as a frame. An empty piece marks the end. */
