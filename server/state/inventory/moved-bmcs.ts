@@ -89,7 +89,7 @@ function formerNode({ id, macs, serial }: ClusterNode, stored: Directory): Clust
   return other === undefined || (keepsNic && other !== owners[0]) ? own : other;
 }
 
-/** Returns true if the change edits the `bmc.address` that a machine gets or loses. Another group or name only selects a setting. */
+/** Returns true if the change writes the `bmc.address` that a machine gets. Another group or name, or an unset value, only selects one. */
 function isStated({ before, after }: Move, stored: Directory, proposed: Directory): boolean {
   const written = writtenBmcAddress(after, proposed);
   // In an exchange, the setting stays with the name while the machine changes.
@@ -97,14 +97,13 @@ function isStated({ before, after }: Move, stored: Directory, proposed: Director
   if (formers.some((node) => writtenBmcAddress(node, stored) === written)) return false;
   const own = after.settings?.bmc?.address;
   if (before === undefined) return own !== undefined && !own.includes("{");
-  if (own !== before.settings?.bmc?.address) return true;
-  const groups = new Map(stored.lineage(before.groups).map(({ group }) => [group.name, group]));
-  return proposed.lineage(after.groups).some(({ group: { name, settings } }) => {
-    const [had, has] = [stored.group(name)?.settings?.bmc?.address, settings?.bmc?.address];
-    return (
-      had !== has && (has === written || (groups.has(name) && had === writtenBmcAddress(before, stored)))
+  if (own !== undefined) return own !== before.settings?.bmc?.address;
+  return proposed
+    .lineage(after.groups)
+    .some(
+      ({ group: { name, settings } }) =>
+        settings?.bmc?.address === written && stored.group(name)?.settings?.bmc?.address !== written,
     );
-  });
 }
 
 type Owner = { machineId: string; name: string; isUp: boolean };

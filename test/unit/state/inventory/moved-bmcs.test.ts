@@ -78,7 +78,10 @@ test("an exchange of machines is refused although each name keeps its address, a
   for (const number of [1, 2])
     await run("set-node", `n${number}`, "--setting", `bmc.address=10.16.5.${number}`);
   assert.match(await refuse("set-node", "n[1-2]", "--mac", `${macOf(2)},${macOf(1)}`), moved);
-  const file = write("swap.yaml", `version: 1\nnodes:\n  n1: {macs: [${macOf(2)}]}\n  n2: {macs: [${macOf(1)}]}\n`);
+  const file = write(
+    "swap.yaml",
+    `version: 1\nnodes:\n  n1: {macs: [${macOf(2)}]}\n  n2: {macs: [${macOf(1)}]}\n`,
+  );
   assert.match(await refuse("apply", file, "--merge"), moved);
   await run("set-node", "n1", "--mac", macOf(9));
 });
@@ -105,4 +108,18 @@ test("a program switches neither of two nodes whose own addresses are equal", as
   await run("set-node", "n3", "--ip", "10.9.1.11");
   const { nodes } = await core.useCases.power.change({ range: "n3", action: "off" }, "test");
   assert.equal(nodes[0].error, "the same BMC is set for n1");
+});
+
+test("the removal of a stated address does not state the derived one", async (t) => {
+  const { run, refuse, fileWith } = await rack(t);
+  const file = await fileWith((text) => text.replace("10.9.0.11", "10.9.0.21"));
+  await run("set-node", "n1", "--ip", "10.9.0.21", "--setting", "bmc.address=10.16.1.11");
+  assert.match(await refuse("apply", file, "--yes"), moved);
+  assert.match(await refuse("set-node", "n1", "--unset", "bmc.address"), moved);
+  await run("set-node", "n1", "--ip", "10.9.0.11", "--unset", "bmc.address");
+
+  await run("add-group", "old", "--group", "rack1");
+  await run("set-node", "n2", "--group", "old");
+  await run("set-group", "old", "--setting", "bmc.address=10.16.2.{ip4}");
+  assert.match(await refuse("set-group", "old", "--unset", "bmc.address"), moved);
 });
