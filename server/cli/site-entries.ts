@@ -37,12 +37,20 @@ export function readSiteEntries(directory: string, names: readonly string[] = st
     ...listEntries(join(directory, name), name, { checkLink, onError }),
   ]);
   const isStricter = stricterThan(join(directory, "cluster.yaml"), directory);
+  // A build compares a definition's files with its image.yaml, which can be less strict, as it is after `export --secrets`.
+  const isStricterInImage = (path: string, place: string, mode: number): boolean => {
+    const top = join(directory, itemOf(path));
+    return place.startsWith(`${top}/`) && stricterThan(join(top, "image.yaml"), top)(place, mode);
+  };
   for (const each of storable(directory, listed, found)) {
     const { path } = each.entry;
     try {
       const entry = withContent(each);
       const error = contentError(path, bytesOf(entry));
-      const isPrivate = each.file !== undefined && isStricter(each.file.place, each.file.mode);
+      const isPrivate =
+        each.file !== undefined &&
+        (isStricter(each.file.place, each.file.mode) ||
+          isStricterInImage(path, each.file.place, each.file.mode));
       if (error === undefined)
         found.entries.push(withSlurmPrivacy(entry, directory, isPrivate, found.warnings));
       else {

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
-import { appendFileSync, chmodSync } from "node:fs";
+import { appendFileSync, chmodSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { readableSecrets } from "../../../server/state/inventory/file-access.ts";
+import { contentOf } from "../../../server/state/model/settings/file-content.ts";
+import { secretKindOf } from "../../../server/state/model/settings/secret-kinds.ts";
 import { offlineHead } from "../../support/head/offline-head.ts";
 import { writeSiteFiles } from "../../support/inventory/site-checkout.ts";
 import { storeUnchecked } from "../../support/inventory/unchecked-files.ts";
@@ -156,12 +158,15 @@ test("a file replaces /etc/hosts or an account file only if its entry says so", 
 });
 
 test("a stored /etc/hosts can be edited and applied without that", async (t) => {
-  const { run, withCore, site } = await scene(t);
+  const { run, withCore, site, write } = await scene(t);
   await withCore((core) => storeUnchecked(core, "compute", { "/etc/hosts": { content: "first" } }));
   await run("set-group", "compute", ...flags("files./etc/hosts.content=second"));
   await run("apply", site("/etc/hosts: {content: third}"), "--yes");
   await run("add-node", "n2", "--group", "compute");
   assert.equal((await run("render", "n2", "--file", "/etc/hosts")).stdout.trim(), "third");
+  const grown = `${(await run("export")).stdout.replace("third", "fourth")}  n3: {groups: [compute]}\n`;
+  await run("apply", write("grown.yaml", grown), "--yes");
+  assert.equal((await run("render", "n3", "--file", "/etc/hosts")).stdout.trim(), "fourth");
 });
 
 test("the setting hosts refuses a name that the generated file has, and an invalid address", async (t) => {
@@ -169,6 +174,7 @@ test("the setting hosts refuses a name that the generated file has, and an inval
   for (const [setting, error] of [
     ["hosts.localhost=192.0.2.1", /is reserved/],
     ["hosts.n1=192.0.2.1", /is the name of a node/],
+    ["hosts.N1=192.0.2.1", /is the name of a node/],
     ["hosts.db=192.0.2.1 other", /is not an IPv4 or IPv6 address/],
     ["hosts.two words=192.0.2.1", /is not a host name/],
   ])
@@ -184,4 +190,34 @@ test("no node can take a name that the setting hosts has", async (t) => {
   // One change may replace the entry with the node.
   write("cluster.yaml", 'version: 1\nnodes: {db: {macs: ["52:54:00:00:00:01"]}}');
   await run("apply", join(directory, "cluster.yaml"), "--yes");
+});
+
+test("a well-known secret is recognized inside another format, and as editors save it", () => {
+  const header = "-----BEGIN PRIVATE KEY-----";
+  const key = `${header}\n${"MIIE".repeat(16)}\n`;
+  const kindOf = (text: string, encoding?: BufferEncoding) =>
+    secretKindOf("/a", contentOf(Buffer.from(text, encoding)));
+  for (const text of [`\uFEFF${key}`, `key: |\r\n${key.replaceAll(/^/gm, "  ")}`, JSON.stringify({ key })])
+    assert.equal(kindOf(text), "a private key");
+  for (const text of ["\uFEFFbindpw Plum", "storagepass=Plum"]) assert.equal(kindOf(text), "a password");
+  assert.equal(kindOf(`# Jörg\n${sssd("Plum")}`, "latin1"), "a password");
+  assert.equal(kindOf(`anna:!!$6$${"a".repeat(20)}:1::`), "password hashes");
+  assert.equal(kindOf(`grep -e '${header}' *.pem`), undefined);
+  assert.equal(kindOf(`\xFFELF\0\n${key}`, "latin1"), undefined);
+});
+
+test("a private file of an image definition stays private on a head that gets it from an export", async (t) => {
+  const { site, run, directory } = await scene(t);
+  const token = "images.d/web/files/token";
+  const checkout = site("", {
+    "images.d/web/image.yaml": "from: debian-13\nfiles: files\n",
+    [token]: "Plum",
+  });
+  chmodSync(join(checkout, token), 0o600);
+  await run("apply", checkout, "--yes");
+  await run("export", `${directory}/first/`, "--secrets");
+  const other = offlineHead(t);
+  await other.run("apply", `${directory}/first`, "--yes");
+  await other.run("export", `${directory}/second/`, "--secrets");
+  assert.equal(statSync(join(directory, "second", token)).mode & 0o777, 0o600);
 });

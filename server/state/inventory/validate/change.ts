@@ -137,9 +137,11 @@ function validateChangedValues(
   validateValues({ image }, view, report);
   for (const [name, address] of Object.entries(after.settings?.hosts ?? {})) {
     if (address === null || address === before?.settings?.hosts?.[name]) continue;
-    const message = view.directory.byName(name)
+    // A resolver ignores the case of a name.
+    const lower = name.toLowerCase();
+    const message = view.directory.byName(lower)
       ? `${name} is the name of a node`
-      : nameClash(name, view.headName);
+      : nameClash(lower, view.headName);
     if (message !== undefined) report(["settings", "hosts", name], message);
   }
 }

@@ -49,7 +49,7 @@ export function checkChangedFiles(
   report: Report,
 ): void {
   const changed = changedFiles(stored, proposed);
-  const findings = [...widened(changed, stored, proposed, suspects), ...replaced(changed, stored)];
+  const findings = [...widened(changed, stored, proposed, suspects), ...replaced(changed, stored, proposed)];
   const reported = new Set<string>();
   for (const { holders, path, message } of findings) {
     const key = `${path}\0${message}`;
@@ -166,14 +166,21 @@ function secretOriginals(stored: Directory, proposed: FileInventory): (file: Nod
   return ({ content = "", template }) => templates.get(template) ?? contents.get(copyKeyOf(content));
 }
 
-function replaced(changed: readonly ChangedFile[], stored: Directory): Finding[] {
+function replaced(changed: readonly ChangedFile[], stored: Directory, proposed: FileInventory): Finding[] {
   const isUnconfirmed = (_path: string, file: NodeFile): boolean => file.replacesGenerated !== true;
   const isStored = storedFiles(stored, isUnconfirmed);
   return changed.flatMap((each) => {
-    const { path, file, key, old } = each;
+    const { holders, path, file, key, old } = each;
     const way = generatedFiles.get(path);
     if (way === undefined || !isUnconfirmed(path, file)) return [];
     if ((old !== undefined && isUnconfirmed(path, old)) || isStored(path, key)) return [];
+    // A node may join a group in the same change that adds its line to the group's stored file.
+    const isEdited = holders.every((holder) => {
+      const { kind, name } = sourceOwner(holder, path, proposed);
+      const former = kind === "group" ? stored.group(name)?.settings?.files?.[path] : undefined;
+      return former && isUnconfirmed(path, former);
+    });
+    if (isEdited) return [];
     const message = `would replace the generated file, which the nodes need; ${way}, or set replacesGenerated to true if this file is complete`;
     return { ...each, message };
   });

@@ -4,28 +4,38 @@ import type { FileContent } from "./file-content.ts";
 const kinds: readonly { kind: string; path?: RegExp; text?: RegExp; base64?: RegExp }[] = [
   {
     kind: "a private key",
-    text: /^(?:\uFEFF?-----BEGIN [A-Z ]*PRIVATE KEY(?: BLOCK)?-----|AGE-SECRET-KEY-1|PrivateKey *= *[\w+/]{43}=)/m,
+    text: /^(?:-----BEGIN [A-Z ]*PRIVATE KEY(?: BLOCK)?-----|AGE-SECRET-KEY-1|PrivateKey *= *[\w+/]{43}=)/m,
   },
+  // A key inside YAML, JSON or a script counts only with its body, because a script may also search for the first line.
+  { kind: "a private key", text: /-----BEGIN [A-Z ]*PRIVATE KEY-----(?:\s|\\[nr]){1,200}[\w+/]{40}/ },
   // A keytab starts with the bytes 5 and 2, and the 32-bit length of its first entry.
   { kind: "Kerberos keys", path: /\.keytab$/, base64: /^BQIAA/ },
   { kind: "a key of MUNGE or Slurm", path: /(?:^|\/)(?:munge\.key|slurm\.key|slurm\.jwks|jwt_hs256\.key)$/ },
   { kind: "a key of Ceph", text: /^[ \t]*key *= *AQ[\w+/]{36}==/m },
-  { kind: "password hashes", text: /^[\w.-]+:!?\$(?:[156y]|2[aby]|apr1)\$[^\s:]{16}/m },
+  { kind: "password hashes", text: /^[\w.-]+:!{0,2}\$(?:[1567y]|2[aby]|apr1)\$[^\s:]{16}/m },
   {
     kind: "a password",
     path: /ldap\.secret$/,
-    text: /^[ \t]*(?:ldap_default_authtok *=|bindpw[ \t]|StoragePass *=)[ \t]*[^\s$]/m,
+    text: /^[ \t]*(?:ldap_default_authtok *=|bindpw[ \t]|StoragePass *=)[ \t]*[^\s$]/im,
   },
 ];
 
 /** Returns what a file holds if its path or content is that of a well-known secret, such as "a private key". */
 export function secretKindOf(file: string, content: FileContent): string | undefined {
   if (content === "") return undefined;
+  const readable = textOf(content);
   return kinds.find(
     ({ path, text, base64 }) =>
       path?.test(file) === true ||
-      (typeof content === "string" ? text?.test(content) : base64?.test(content.base64)) === true,
+      text?.test(readable) === true ||
+      (typeof content === "object" && base64?.test(content.base64) === true),
   )?.kind;
+}
+
+/** A single character in another encoding makes a text binary. A program, which may contain sample keys, has no text. */
+function textOf(content: FileContent): string {
+  const text = typeof content === "string" ? content : Buffer.from(content.base64, "base64").toString();
+  return text.includes("\0") && typeof content === "object" ? "" : text.replace(/^\uFEFF/, "");
 }
 
 /** The fields of a file that show whether it is private. */
