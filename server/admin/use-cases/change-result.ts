@@ -32,7 +32,7 @@ export async function describeAndCommit(
   change: Change,
   { directory, dryRun, author, warnings = [], consent = {}, hazards: known = [] }: Options,
 ): Promise<Omit<ChangeResult, "changed" | "unchanged" | "failed">> {
-  const hazards = [...(await inventory.hazards(change)), ...known];
+  const hazards = [...inventory.hazards(change), ...known];
   refuseHazards(hazards, consent);
   await pollSockets();
   const differences = differencesOf(change, allFiles);

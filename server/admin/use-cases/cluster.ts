@@ -284,7 +284,7 @@ export class ClusterUseCases {
     await check(await newTemplateErrors(touched, target.directory));
     await check(await this.#inventory.fitErrors(target, (message) => allWarnings.push(message)));
     if (allWarnings.length > 0) answer.warnings = allWarnings;
-    const hazards = await this.#inventory.hazards(target);
+    const hazards = this.#inventory.hazards(target);
     if (hazards.length > 0) answer.hazards = hazards;
     await this.#inventory.checkServers(target);
     await pollSockets();
@@ -326,10 +326,7 @@ export class ClusterUseCases {
     if (cached !== undefined) await this.#inventory.checkServers(target);
     checkPlan(answer, options);
     if (options.dryRun === true || isEmptyPlan(answer)) return answer;
-    refuseHazards(
-      cached === undefined ? (answer.hazards ?? []) : await this.#inventory.hazards(target),
-      options,
-    );
+    refuseHazards(cached === undefined ? (answer.hazards ?? []) : this.#inventory.hazards(target), options);
     checkSecrets(answer, target, { force: options.force === true, isRollback: options.isRollback === true });
     await this.#inventory.commit(target, planLines(answer), author);
     if (answer.services !== undefined) await this.#frontend.sync();

@@ -271,9 +271,9 @@ export class Inventory {
   }
 
   /** Returns the effects of a validated change that its request must accept. Call it inside `exclusive`. */
-  async hazards(change: Change): Promise<Hazard[]> {
+  hazards(change: Change): Hazard[] {
     const view = this.#viewWithProbes();
-    return [...(await movedBmcs(change, view)), ...addressesInUse(change, view)];
+    return [...movedBmcs(change, view), ...addressesInUse(change, view)];
   }
 
   async #spaceErrors(

@@ -18,11 +18,11 @@ type Move = {
 };
 
 /** Returns the hazards of a change that would look for a machine's BMC at another address, without stating that address. */
-export async function movedBmcs(change: Change, view: InventoryView): Promise<Hazard[]> {
+export function movedBmcs(change: Change, view: InventoryView): Hazard[] {
   const { directory, bmcAccounts } = view;
   if (bmcAccounts === undefined) return [];
   const proposed = withGroupsAndSiteFiles(directory, change);
-  const moves = await movesOf(change, view, bmcAccounts);
+  const moves = movesOf(change, view, bmcAccounts);
   const unstated = moves.filter((move) => move.to !== undefined && !isStated(move, directory, proposed));
   const moved = unstated.filter(({ from }) => from !== undefined);
   // A node without a known BMC can get the address of a machine that is no longer managed.
@@ -51,7 +51,7 @@ export async function movedBmcs(change: Change, view: InventoryView): Promise<Ha
 export async function rememberBmcs(change: Change, view: InventoryView): Promise<void> {
   const { directory, bmcAccounts, hasBeenUp } = view;
   if (bmcAccounts === undefined) return;
-  const moves = await movesOf(change, view, bmcAccounts);
+  const moves = movesOf(change, view, bmcAccounts);
   const removed = change.removed.filter((node) => hasBeenUp?.(node));
   const addresses = removed.map((node) => [node, bmcAccounts.addressOf(node, directory)] as const);
   await bmcAccounts.setAddresses([
@@ -61,13 +61,13 @@ export async function rememberBmcs(change: Change, view: InventoryView): Promise
 }
 
 /** Returns the machines whose BMC address changes. `from` is undefined if the machine has never been up, or has had no address. */
-async function movesOf(
+function movesOf(
   change: Change,
   { directory, hasBeenUp, removedMachines }: InventoryView,
   accounts: BmcAccounts,
-): Promise<Move[]> {
+): Move[] {
   const proposed = withGroupsAndSiteFiles(directory, change);
-  const nodes = [...(await changedNodes(change)), ...(await inheritingNodes(change, directory, proposed))];
+  const nodes = [...changedNodes(change), ...inheritingNodes(change, directory, proposed)];
   const moves = nodes.map((after): Move[] => {
     const before = formerNode(after, directory);
     const [had, to] = [before && accounts.addressOf(before, directory), accounts.addressOf(after, proposed)];

@@ -110,7 +110,9 @@ test("a file with a private mode is in no output or copy, and survives an export
   await run("set-node", "n1", ...flags("files./etc/wg0.conf={content: Plum-4471, mode: 0600}"));
   assert.doesNotMatch(await everything(), /Plum/);
   assert.match((await run("add-node", "n2", "--like", "n1")).stderr, /wg0\.conf/);
-  await run("apply", write("cluster.yaml", (await run("export")).stdout));
+  const file = write("cluster.yaml", (await run("export")).stdout);
+  await run("apply", file);
+  assert.match(await offlineHead(t).failure("apply", file), /content only if secrets are requested/);
   assert.equal((await run("export", "--secrets")).stdout.match(/Plum/g)?.length, 1);
   assert.match((await run("export", "--secrets")).stdout, /n1:.*Plum.*n2:/s);
 });

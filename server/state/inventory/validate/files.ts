@@ -28,12 +28,14 @@ export function checkFiles(
     const [first, second] = (["template", "content", "link"] as const).filter(
       (key) => file[key] !== undefined,
     );
-    if (first === undefined)
+    const needsSource = "needs one of template, content and link";
+    if (first === undefined && isPrivateFile(name, file))
       report(
         path,
-        "needs one of template, content and link",
-        isPrivateFile(name, file) ? contentUnavailable : undefined,
+        `${needsSource}; an export has a private file's content only if secrets are requested`,
+        contentUnavailable,
       );
+    else if (first === undefined) report(path, needsSource);
     if (second !== undefined) report(path, `sets both ${first} and ${second}; use only one`);
     if (file.link !== undefined && accountFiles.has(name))
       report([...path, "link"], "cannot be set: Provision reads this file to add the head's accounts");
