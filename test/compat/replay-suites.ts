@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import type { TestContext } from "node:test";
-import { newResults } from "./changes.ts";
+import { intendedDifferences, withoutChangedValues } from "./changes.ts";
 import { differences, knownFields } from "./compare.ts";
 import { describeStep, isObject, type Release } from "./fixtures.ts";
 import { runInSandbox } from "./sandbox/run.ts";
@@ -30,8 +30,10 @@ export async function replaySuites(
       const failures = steps.flatMap(({ step, expected }, index) => {
         const actual = results[name]?.[index] ?? { error: "was not run" };
         const { error, stderr } = (isObject(actual) ? actual : {}) as { error?: string; stderr?: string };
-        const wanted = newResults.get(describeStep(step)) ?? expected;
-        const found = error === undefined ? differences(wanted, actual, known(step)) : [error];
+        const all = differences(withoutChangedValues(expected), withoutChangedValues(actual), known(step));
+        const isIntended = (line: string): boolean =>
+          intendedDifferences.some(([pattern]) => pattern.test(`${describeStep(step)} ${line}`));
+        const found = error === undefined ? all.filter((line) => !isIntended(line)) : [error];
         if (found.length === 0) return [];
         const title = `${name}.jsonl:${index + 1}: ${describeStep(step)}`;
         const lines = [title, ...found.slice(0, 10), ...(stderr ? [`stderr: ${stderr}`] : [])];

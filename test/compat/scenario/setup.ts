@@ -383,7 +383,7 @@ export const setup: Step[] = [
   ...bringUp(1),
   cli("wipe-disks n001 --disk sdb --yes --json"),
   ...bringUp(2),
-  cli("wipe-disks n002 --yes --json"),
+  cli("wipe-disks n002 --all --yes --json"),
   boot(2),
   boot(3),
   node(3, "POST /phase", "{{n003.token}}", { phase: "failed", message: "cannot mount the root" }),

@@ -59,7 +59,7 @@ type Scene = ReturnType<typeof siteScene>;
 const clusterWith = (files: string): string =>
   `version: 1\ngroups: {compute: {}}\nnodes:\n  n1: {ip: 10.9.0.11, settings: {files: {${files}}}}\n`;
 
-/** These are the steps of "Move it to a real head" in the manual of 0.5.0. */
+/** Copies the parts of the example that a head can also have as its own files. */
 function copyToHead({ head, config, site, copyExample }: Scene): void {
   copyExample();
   for (const name of ["images.d", "slurm.conf"])
@@ -75,7 +75,6 @@ export const releasedSites: readonly {
   script: (scene: Scene) => Promise<unknown>;
 }[] = [
   {
-    release: "0.5.0",
     name: "the example site with copies on the head",
     dependsOnUmask: true,
     script: (scene) => {
@@ -84,7 +83,6 @@ export const releasedSites: readonly {
     },
   },
   {
-    release: "0.5.0",
     name: "changes after the head's copies have been edited",
     script: async (scene) => {
       const { head, site, run, write } = scene;
@@ -100,7 +98,6 @@ export const releasedSites: readonly {
     },
   },
   {
-    release: "0.5.0",
     name: "files with their own permissions",
     dependsOnUmask: true,
     script: ({ site, write, run }) => {
@@ -125,7 +122,6 @@ export const releasedSites: readonly {
     },
   },
   {
-    release: "0.5.0",
     name: "drafts, and the files of another Slurm",
     script: ({ site, write, run }) => {
       write({
@@ -146,7 +142,6 @@ export const releasedSites: readonly {
     },
   },
   {
-    release: "0.5.0",
     name: "links to the head's copies",
     script: ({ head, config, site, run, copyExample }) => {
       copyExample();
@@ -159,7 +154,6 @@ export const releasedSites: readonly {
     },
   },
   {
-    release: "0.5.0",
     name: "removing an unused template and a secret without --yes",
     script: async ({ site, write, run }) => {
       write({
@@ -175,7 +169,6 @@ export const releasedSites: readonly {
     },
   },
   {
-    release: "0.5.0",
     name: "imported lists with a column after BMC IP",
     script: async ({ site, write, run }) => {
       write({
@@ -187,7 +180,6 @@ export const releasedSites: readonly {
     },
   },
   {
-    release: "0.5.0",
     name: "a build while the database is damaged",
     script: async ({ head, run }) => {
       writeSiteFiles(head, {
@@ -199,7 +191,6 @@ export const releasedSites: readonly {
     },
   },
   {
-    release: "0.6.0",
     name: "the example site, which overrides an edit on the head",
     dependsOnUmask: true,
     script: async ({ head, site, run, copyExample }) => {
@@ -211,7 +202,6 @@ export const releasedSites: readonly {
     },
   },
   {
-    release: "0.6.0",
     name: "secrets in the checkout",
     dependsOnUmask: true,
     script: ({ site, write, run }) => {
@@ -229,7 +219,6 @@ export const releasedSites: readonly {
     },
   },
   {
-    release: "0.7.0",
     name: "the example site, applied twice",
     script: async ({ site, run, copyExample }) => {
       copyExample();

@@ -5,8 +5,8 @@ import { provision } from "./in-process.ts";
 
 const source = resolve(import.meta.dirname, "../../..");
 
-for (const { release, name, dependsOnUmask, script } of releasedSites)
+for (const { name, dependsOnUmask, script } of releasedSites)
   for (const umask of dependsOnUmask ? umasks : [0o022])
-    test(`still accepted from ${release}, with the umask 0${umask.toString(8)}: ${name}`, async (t) => {
+    test(`still accepted with the umask 0${umask.toString(8)}: ${name}`, async (t) => {
       await script(siteScene(t, provision, source, umask));
     });

@@ -259,7 +259,7 @@ test("a wrong standby cable is a finding, and an agent that lacks the test is no
   assert.deepEqual(lines, ["n1 | bond cables | b | no link | in the network of x"]);
   const reasons = unchecked
     .filter((each) => each.check === "bond cables")
-    .map(({ nodes, reason }) => `${nodes}: ${reason}`);
+    .map(({ nodes, reason }) => `${nodes.join()}: ${reason}`);
   assert.deepEqual(reasons.toSorted(), [
     "n2: its agent does not know this task; reboot the node",
     "n3: it takes no tasks",

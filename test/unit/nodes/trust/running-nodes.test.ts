@@ -284,10 +284,7 @@ test("a new node avoids an address that a machine without an agent or a node has
   const file = (await run("export")).replace(/^nodes:\n/m, `$&  n5: { macs: [${macOf(5)}] }\n`);
   await run("apply", write("cluster.yaml", file), "--yes");
   assert.deepEqual(lookUp("n4", "n5"), ["10.9.0.5", "10.9.0.6"]);
-  await assert.rejects(
-    run("set-node", "n4", "--ip", first),
-    /n4: another machine still has a lease/,
-  );
+  await assert.rejects(run("set-node", "n4", "--ip", first), /n4: another machine still has a lease/);
   await run("set-node", "n4", "--ip", first, "--force", "--dry-run");
 
   // The address is free for its own machine, once that has moved on, and after a shutdown.
