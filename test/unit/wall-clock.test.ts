@@ -32,6 +32,7 @@ const allowed = {
     "server/admin/dashboard/pages/node.ts",
     "server/admin/use-cases/sessions.ts",
   ],
+  "It compares the start of a build with the times in manifests.": ["server/admin/schedules/image-builds.ts"],
   "It stands in for the clock of a BMC.": ["server/testbed/lab/power-driver.ts"],
   "They follow the calendar.": [
     "agent/health/agent-checks.ts",

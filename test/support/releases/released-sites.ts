@@ -69,7 +69,6 @@ function copyToHead({ head, config, site, copyExample }: Scene): void {
 
 /** `dependsOnUmask` marks the scripts that the short test repeats with each umask. */
 export const releasedSites: readonly {
-  release: "0.5.0" | "0.6.0" | "0.7.0";
   name: string;
   dependsOnUmask?: true;
   script: (scene: Scene) => Promise<unknown>;

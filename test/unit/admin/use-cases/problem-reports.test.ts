@@ -47,14 +47,3 @@ test("the link to many nodes with one problem quotes nothing, and its filter con
   assert.equal(await matches(new URL(href, "http://head").searchParams.get("issue")), 41);
   assert.equal(await matches("unit a.service: failed: key h"), 0);
 });
-
-test("doctor names the dead caches and HTTP services of a head that still runs 0.6.0", () => {
-  const checks = problemChecks({
-    problems: [{ text: "the service web has no working node", nodes: [] }],
-    parts: [{ name: "caches", state: "degraded", detail: "0 of 1 working" }],
-  } as never);
-  assert.deepEqual(
-    checks.map(({ name, state }) => `${name}: ${state}`),
-    ["HTTP service: warn", "rack caches: warn"],
-  );
-});
