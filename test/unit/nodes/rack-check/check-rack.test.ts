@@ -221,6 +221,7 @@ test("speed tests omit busy nodes, exclude a second check, and end when the call
 
 test("an operator checks the rack in the dashboard, and a viewer sees the result and downloads it", async (t) => {
   const { core, logIn, send } = await serveDashboard(t);
+  t.mock.method(core.tasks, "refusal", () => "it takes no tasks");
   for (const [name, biosVersion] of Object.entries({ n1: "2.10", n2: "2.10", n3: "<b>1</b>" }))
     await healthScene(core).report(name, { hardware: { ...usual, serial: `S-${name}`, biosVersion } });
   const [operator, viewer] = [await logIn("operator"), await logIn("viewer")];

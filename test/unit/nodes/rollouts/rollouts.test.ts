@@ -155,6 +155,7 @@ test("a health check that stays undecided holds up a wave only for its time limi
 
 test("a health check that does not drain does not stop a rollout", async (t) => {
   const head = await rack(t);
+  await head.inventory.setNodes({ range: "all", settings: ["healthChecks.cpus.drain=false"] });
   await head.start(1);
   await head.boot("n1", [{ kind: "hardware", subject: "cpus", message: "16 instead of 32" }]);
   assert.deepEqual(head.ordered(), ["n2"]);
