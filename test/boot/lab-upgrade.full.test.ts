@@ -6,7 +6,7 @@ import { parse, stringify } from "yaml";
 import { signalProcess, waitForEnd } from "../../server/base/os/processes.ts";
 import { openState } from "../../server/testbed/lab/state.ts";
 import { scaled, timeLimit } from "../support/general/time-limit.ts";
-import { assertGetsLiveUpdate, assertRunsJob } from "../support/images/foreign-node.ts";
+import { assertRunsJob } from "../support/images/foreign-node.ts";
 import { keptStore, privateStore } from "../support/images/private-store.ts";
 import { type BootLab, bootLab, eventually, expectSuccess, imageStore } from "../support/lab/boot-lab.ts";
 import { bootRequests } from "../support/lab/boot-requests.ts";
@@ -120,7 +120,12 @@ test("the nodes and a job keep running through the upgrade", timeLimit(3600), as
   await startHead(current);
   await assertJobSurvived(current);
   await assertRunsJob(current, "n001");
-  await assertGetsLiveUpdate(current, "n001");
+  await run(current, "set-node", "n001", "--setting", "hosts.licenses=10.77.0.99");
+  await eventually("n001 has the new name", 120, async () => {
+    const names = await current.on("n001", "getent hosts licenses localhost || true");
+    return /^10\.77\.0\.99 [^]*localhost/.test(names) || undefined;
+  });
+  await run(current, "backup");
   assert.deepEqual(await bootIds(current), before);
 });
 

@@ -26,8 +26,9 @@ type Tree = { place: Place; base: string; wants?: (name: string, isDirectory: bo
 
 type Step = { path: string; read: () => Promise<void> };
 
-/** Directories in which most files belong to the system or to a user. */
-const generalDirectory = /^\/(?:(?!provision$)[^/]*|home\/[^/]+|usr\/local\/etc|var\/(?:lib|tmp))$/;
+/** Directories in which most files belong to the system, to a user or to a lab, which has a copy of /etc. */
+const generalDirectory =
+  /^\/(?:(?!provision$)[^/]*|home\/[^/]+|usr\/local\/etc|var\/(?:lib|tmp)|run\/provision-lab[^/]*)$/;
 
 const oneAtATime = pLimit(1);
 
