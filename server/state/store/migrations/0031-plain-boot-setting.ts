@@ -1,18 +1,36 @@
 import { type Kysely, sql } from "kysely";
+import type { Migration } from "kysely/migration";
 import { orUndefined } from "../../../base/lib/errors.ts";
 import { beforeText, parseBefore } from "../history-text.ts";
 import type { Tables } from "../tables.ts";
 
 const key = "allowPlainBoot";
 
-/** Removes the setting `allowPlainBoot` from nodes and groups, and from the former values that a rollback restores. */
-export async function up(db: Kysely<Tables>): Promise<void> {
+/**
+ * Removes the setting `allowPlainBoot` from nodes and groups, and from the former values that a rollback restores. A damaged history
+ * stays as it is, because it must not keep the head from starting.
+ */
+export function withoutPlainBoot(isHistoryIntact: boolean): Required<Migration> {
+  return {
+    up: async (db: Kysely<Tables>) => {
+      await removeFromInventory(db);
+      if (isHistoryIntact) await removeFromHistory(db);
+    },
+    // The earlier schema does not need the setting.
+    down: async () => {},
+  };
+}
+
+async function removeFromInventory(db: Kysely<Tables>): Promise<void> {
   for (const table of ["nodes", "groups"] as const)
     await db
       .updateTable(table)
       .set({ settings: sql`json_remove(settings, ${`$.${key}`})` })
       .where("settings", "like", `%"${key}":%`)
       .execute();
+}
+
+async function removeFromHistory(db: Kysely<Tables>): Promise<void> {
   const entries = db
     .selectFrom("history")
     .select(["number", "before"])
@@ -33,6 +51,3 @@ export async function up(db: Kysely<Tables>): Promise<void> {
       .execute();
   }
 }
-
-/** The earlier schema does not need the setting. */
-export async function down(): Promise<void> {}

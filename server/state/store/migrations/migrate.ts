@@ -36,7 +36,7 @@ import * as nodeNotes from "./0027-node-notes.ts";
 import * as omittedArguments from "./0028-omitted-arguments.ts";
 import { contentsByDigest } from "./0029-contents.ts";
 import * as factsAsFields from "./0030-facts-as-fields.ts";
-import * as plainBootSetting from "./0031-plain-boot-setting.ts";
+import { withoutPlainBoot } from "./0031-plain-boot-setting.ts";
 
 function migrationsOf(stateDirectory: string, isHistoryIntact = true): Record<string, Migration> {
   return {
@@ -70,7 +70,7 @@ function migrationsOf(stateDirectory: string, isHistoryIntact = true): Record<st
     "0028-omitted-arguments": omittedArguments,
     "0029-contents": contentsByDigest(isHistoryIntact),
     "0030-facts-as-fields": factsAsFields,
-    "0031-plain-boot-setting": plainBootSetting,
+    "0031-plain-boot-setting": withoutPlainBoot(isHistoryIntact),
   };
 }
 

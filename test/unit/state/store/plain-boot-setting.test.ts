@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { up } from "../../../../server/state/store/migrations/0031-plain-boot-setting.ts";
+import { withoutPlainBoot } from "../../../../server/state/store/migrations/0031-plain-boot-setting.ts";
 import { serveHead } from "../../../support/head/served-head.ts";
 import { sql } from "kysely";
 
@@ -26,7 +26,7 @@ test("stored values of allowPlainBoot are removed, and a rollback across them wo
       .raw(`update ${table} set ${column} = replace(${column}, '"root":"ram"', '"allowPlainBoot":true')`)
       .execute(db);
 
-  await up(db);
+  await withoutPlainBoot(true).up(db);
   const stored = async (table: "nodes" | "groups", name: string): Promise<unknown> =>
     JSON.parse(
       (await db.selectFrom(table).select("settings").where("name", "=", name).executeTakeFirstOrThrow())
