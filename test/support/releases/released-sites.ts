@@ -104,7 +104,8 @@ export const releasedSites: readonly {
         {
           "cluster.yaml":
             clusterWith(`/etc: {from: files}, /etc/sudoers.d/site: {mode: "0440"}, /etc/db: {mode: "0600"},
-    /etc/sssd.conf: {mode: "0600"}, /etc/a.conf: {secret: true}, /etc/token.age: {secret: true}`),
+    /etc/sssd.conf: {mode: "0600"}, /etc/a.conf: {secret: true}, /etc/token.age: {secret: true},
+    /etc/script: {secret: true}, /etc/motd: {secret: false}`),
           "files/sudoers.d/site": "%adm ALL=(ALL) ALL\n",
           "files/db": "password=Plum-4471\n",
           "files/sssd.conf": "ldap_default_authtok = Plum-4471\n",

@@ -58,9 +58,17 @@ test("the leftovers of editors and merges are not installed", async (t) => {
 
 test("a copy of a secret needs an explicit mark", async (t) => {
   const marked = "/etc/db.conf: {secret: true}";
-  const copies = ["db.conf.2026", "db copy.conf", "db (2).conf", "old-db.conf"];
+  const copies = [
+    "db.conf.2026",
+    "db copy.conf",
+    "db (2).conf",
+    "old-db.conf",
+    "db.conf.old2",
+    "db.conf-ada.bak",
+  ];
   for (const [name, text, message] of [
     ["notes", `${password}\n`, /has the content of the secret \/etc\/db.conf/],
+    ["db.conf.ada", `${password}\nport=1\n`, /may be a copy/],
     ...copies.map((copy) => [copy, "old", /may be a copy/]),
   ]) {
     const files = { "etc/db.conf": password, [`etc/${name}`]: text };
@@ -70,6 +78,7 @@ test("a copy of a secret needs an explicit mark", async (t) => {
   const unrelated = {
     "etc/db.conf": password,
     "etc/db.conf.pub": "a",
+    "etc/db.conf.md": "How to change db.conf",
     "etc/db.crt": "b",
     "etc/mariadb.conf": "c",
   };

@@ -67,7 +67,7 @@ export class FileReferences {
   readonly warnings = new Set<string>();
   readonly #sources: ReadonlyMap<string, readonly SourceFile[]>;
   readonly #unmarked: UnmarkedFile[] = [];
-  readonly #secretNames = new Set<string>();
+  readonly #secrets = new Map<string, FileContent | undefined>();
   /** The `from` fields of the files that any level marks as secret. */
   readonly #secretSources: ReadonlySet<string>;
   #files = 0;
@@ -86,11 +86,13 @@ export class FileReferences {
 
   /** Returns the unmarked files whose source may be a secret. Call it when the whole cluster file has been read. */
   suspects({ groups, nodes }: Description): Suspect[] {
-    const namesake = namesakesAmong([...markedPathsOf([...groups, ...nodes]), ...this.#secretNames]);
+    const marked = [...markedPathsOf([...groups, ...nodes])].map((path) => ({ path, content: undefined }));
+    const sources = [...this.#secrets].map(([path, content]) => ({ path, content }));
+    const namesake = namesakesAmong([...marked, ...sources]);
     const reasonOf = ({ name, path, content, isPrivate }: UnmarkedFile): string | undefined => {
       if (isPrivate) return "has stricter permissions than the cluster file";
       if (isSecretName(name)) return `holds ${secretKindOf(name, content)}`;
-      const other = namesake(path) ?? namesake(name);
+      const other = namesake({ path, content }) ?? namesake({ path: name, content });
       return other === undefined ? undefined : `may be a copy of the secret ${other}`;
     };
     return this.#unmarked.flatMap((file) => {
@@ -121,8 +123,8 @@ export class FileReferences {
       report(["from"], `expected a file, but ${source.from} is a directory`);
       return undefined;
     }
-    this.#secretNames.add(normalize(source.from));
     const content = usableContent(source, false, report);
+    this.#secrets.set(normalize(source.from), content);
     return typeof content === "string" ? content.replaceAll(/^\uFEFF|[\r\n]\s{0,256}$/g, "") : content;
   }
 
@@ -176,7 +178,7 @@ export class FileReferences {
       );
     const warning = contentWarning(name, path, content);
     if (warning !== undefined) this.warnings.add(`${name}: ${warning}`);
-    if (given["secret"] === true) this.#secretNames.add(normalize(name));
+    if (given["secret"] === true) this.#secrets.set(normalize(name), content);
     if (given["secret"] === undefined && !hasOwnMode)
       this.#unmarked.push({ name: normalize(name), path, content, isPrivate: source.private === true });
     if (source.executable !== true || hasOwnMode) return { ...given, content };
