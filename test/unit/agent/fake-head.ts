@@ -1,7 +1,10 @@
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { connectHead, type HeadClient } from "../../../agent/session/head-client.ts";
+import { authorityFileName } from "../../../common/head-tls.ts";
 import { acceptNodeTls, testAuthority } from "../../support/netboot/tls-server.ts";
 
 export type Received = { path: string; secret: string; body: Record<string, unknown> };
@@ -25,6 +28,14 @@ export class FakeHead {
 
   connect(): HeadClient {
     return connectHead(this.url, testAuthority);
+  }
+
+  /** Writes the files with which an agent reaches and verifies this head. Returns the path of its configuration. */
+  configureAgent(directory: string): string {
+    const config = join(directory, "agent.json");
+    writeFileSync(config, JSON.stringify({ url: this.url, node: "n001", token: "token" }));
+    writeFileSync(join(directory, authorityFileName), testAuthority());
+    return config;
   }
 
   /** On the port it had before, if it had one. */

@@ -19,8 +19,7 @@ test("a node is neither ready nor up until its check with beforeJobs passes", as
   const head = new FakeHead();
   await head.start();
   t.after(() => head.stop());
-  const config = join(directory, "agent.json");
-  writeFileSync(config, JSON.stringify({ url: head.url, node: "n001", token: "token" }));
+  const config = head.configureAgent(directory);
   mkdirSync(join(directory, "etc/provision"), { recursive: true });
   const command = `until [ -e ${directory}/started ]; do sleep 0.1; done`;
   const checks = { gpfs: { command, timeoutSeconds: 600, beforeJobs: true } };
@@ -51,12 +50,11 @@ test("a confined agent runs the site's checks on all CPUs", needsTwoCpus, async 
   t.after(() => head.stop());
   const seen = join(directory, "seen");
   writeTree(directory, {
-    "agent.json": JSON.stringify({ url: head.url, node: "n001", token: "token" }),
     "etc/provision/health-checks.json": JSON.stringify({ cpus: { command: `${printCpus} >${seen}` } }),
     [agentCpusFile]: firstCpu,
     stopping: "",
   });
-  const argv = [program, join(directory, "agent.json"), directory, directory];
+  const argv = [program, head.configureAgent(directory), directory, directory];
   const agent = spawn(process.execPath, argv, { stdio: "ignore" });
   t.after(() => agent.kill("SIGTERM"));
   await until("the check has run", () => Boolean(readText(seen)));
@@ -71,8 +69,7 @@ test("an agent whose log has no room goes on", async (t) => {
   const head = new FakeHead();
   await head.start();
   t.after(() => head.stop());
-  const config = join(directory, "agent.json");
-  writeFileSync(config, JSON.stringify({ url: head.url, node: "n001", token: "token" }));
+  const config = head.configureAgent(directory);
   // The machine goes down, which the agent tells the head.
   writeFileSync(join(directory, "stopping"), "");
   const full = openSync("/dev/full", "w");

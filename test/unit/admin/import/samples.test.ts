@@ -275,7 +275,8 @@ describe("addresses that count up", () => {
     const names = "10.3.1.1 n003-ib0.cluster.lan n003-ib0 fd00:3::1:1 n003-ib0.cluster.lan";
     const rendered = await run("render n001 --json", 0, ",n003-ib0,n003-ib0.cluster.lan,10.3.1.1,");
     includesAll(rendered.replaceAll(String.raw`\n`, " "), [names]);
-    await run(`set-node n[002-003] ${setting}=10.4.0.1/16+`, 0);
+    await run(`set-node n[002-003] ${setting}=10.4.0.1/16+`, 1, "would renumber ib0 of n[002-003]");
+    await run(`set-node n[002-003] ${setting}=10.4.0.1/16+ --force`, 0);
     await run("export", 0, "n001: ", "n[002-003]", "addresses: [10.4.0.1/16+]");
     const entry = "{ip: 10.0.1.2+, settings: {infiniband: {ib0: {addresses: [10.5.0.1/16+]}}}}";
     writeFileSync(join(directory, "a.yaml"), `version: 1\nnodes:\n  n[001-003]: ${entry}\n`);

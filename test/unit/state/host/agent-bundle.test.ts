@@ -11,10 +11,10 @@ import { timeLimit } from "../../../support/general/time-limit.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "bundle-"));
 const agentFile = join(scratch, "agent.mjs");
-const config = join(scratch, "agent.json");
 
 describe("agent bundle", timeLimit(60), () => {
   let text: string;
+  let config: string;
   const head = new FakeHead();
   const children: ChildProcess[] = [];
 
@@ -22,7 +22,7 @@ describe("agent bundle", timeLimit(60), () => {
     text = Buffer.from((await bundlePrograms()).agent).toString();
     writeFileSync(agentFile, text);
     await head.start();
-    writeFileSync(config, JSON.stringify({ url: head.url, node: "n001", token: "boot-token" }));
+    config = head.configureAgent(scratch);
   });
   after(async () => {
     for (const child of children) if (child.exitCode === null) child.kill("SIGKILL");

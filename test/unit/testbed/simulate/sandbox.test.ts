@@ -34,7 +34,7 @@ test("the sandbox's configuration differs from the real head's only in its paths
   assert.deepEqual(sandbox, {
     ...head,
     ...places,
-    nfs: { backend: "none", clients: "subnet" },
+    nfs: { ...head.nfs, backend: "none" },
     cluster,
     api: { ...head.api, enabled: false },
     file: "sandbox.yaml",
