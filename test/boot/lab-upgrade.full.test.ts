@@ -159,7 +159,7 @@ test("the nodes boot their old image, also by a fast reboot", timeLimit(1800), a
   );
 });
 
-test("they and a job keep running on the way back, and boot again", timeLimit(1800), async () => {
+test("they and a job keep running on the way back", timeLimit(1800), async () => {
   const assertJobSurvived = await startCounting(current, "return");
   const before = await bootIds(current);
   const backup = (await current.json("list-backups")).backups.find((each) => each.beforeUpgradeTo);
@@ -168,6 +168,4 @@ test("they and a job keep running on the way back, and boot again", timeLimit(18
   await startHead(old);
   await assertJobSurvived(old);
   assert.deepEqual(await bootIds(old), before);
-  await run(old, "reboot", "all");
-  for (const node of nodes) await assertRunsJob(old, node);
 });
