@@ -220,8 +220,8 @@ part(
       assert.match(fromHead.stdout, /is an address of the head/);
       assert.match(await on("n001", `wget -qO- ${script}`), /still sending reports/);
       assert.match(await inHost(`nfs-ls nfs://10.77.0.1${shared}?version=4`), /NFS4ERR/);
-      // The client list of the NFS server changes under the running nodes.
-      expectSuccess(await provision("add-node", "n099", "--ip", "10.77.0.99"), ["add-node"]);
+      // The client list of the NFS server changes under the running nodes. The host replies at its address, which needs --force.
+      expectSuccess(await provision("add-node", "n099", "--ip", "10.77.0.99", "--force"), ["add-node"]);
       await eventually(
         "the added host can mount",
         30,
