@@ -68,6 +68,9 @@ export async function runImageCampaign(small: SmallImage, seed: number, count: n
         before?.source?.startsWith("shell in ") === true && /^build-image (?!.*--update)/.test(words);
       const isHeld = (hadDriver && /acme/.test(stderr)) || (hadEdits && /shell-image made/.test(stderr));
       assert.ok(tag === "current" && isHeld, stderr);
+      // A later build can reuse the held version, which then has the age of this step.
+      for (const { name, version } of catalog.list())
+        if (name === "work" && !contents.has(version)) contents.set(version, expected);
       return false;
     }
     const { version, kernelVersion } = small.find(`work:${tag}`);
