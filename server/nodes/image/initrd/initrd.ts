@@ -81,7 +81,7 @@ export async function assembleInitrd(tree: Tree, kernel: Kernel, options: Initrd
   const existing = record?.inputsDigest === inputsDigest ? tree.read(initrdPlace) : undefined;
   // A script or an earlier release may have replaced the file since.
   if (existing !== undefined && digestOfParts([existing]) === record?.initrdDigest) {
-    tree.write(initrdPlace, existing);
+    tree.write(initrdPlace, existing, 0o600);
     return writeInitrdRecord(tree, { ...record, modules });
   }
 
@@ -90,7 +90,7 @@ export async function assembleInitrd(tree: Tree, kernel: Kernel, options: Initrd
     ? [common, zstdCompressSync(drivers, { params: { [constants.ZSTD_c_compressionLevel]: 9 } })]
     : [gzipSync(decompressed(common, commonInitrdPlace)), gzipSync(drivers)];
   const initrd = alignedArchives([...microcode, ...compressed]);
-  tree.write(initrdPlace, initrd);
+  tree.write(initrdPlace, initrd, 0o600);
   writeInitrdRecord(tree, { modules, inputsDigest, initrdDigest: digestOfParts([initrd]) });
 }
 
