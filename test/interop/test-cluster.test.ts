@@ -178,7 +178,7 @@ test(
       }),
     );
     const cluster = stringify({ version: 1, nodes: { n001, n002: { macs: [macOf(2)], ip: realNode } } });
-    assert.match(await provision(`apply ${write("cluster.yaml", cluster)} --yes`), /^0/);
+    assert.match(await provision(`apply ${write("cluster.yaml", cluster)} --yes --force`), /^0/);
     const slurm = JSON.stringify({ allNodes: true, controller: production, mungeKey: "A".repeat(44) });
     editDatabase(
       join(directory, "state/provision.db"),
