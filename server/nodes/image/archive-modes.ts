@@ -3,7 +3,9 @@ import { chmodSync, lstatSync } from "node:fs";
 import path from "node:path";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
+import { foreignFilesIn } from "../../base/os/ownership.ts";
 import { versionFiles } from "./manifest.ts";
+import { imageArea } from "./store-areas.ts";
 import { createImageCatalog } from "./versions.ts";
 
 /** Closes a regular file to all users but its owner. */
@@ -22,8 +24,11 @@ export function closeStoredArchives(store: string, log: Log): void {
   const catalog = createImageCatalog(store);
   for (const { name, version } of [...catalog.list(), ...catalog.unreadable()]) {
     try {
-      closeArchives(path.join(store, name, version));
-      closeFile(path.join(store, name, "build.log"));
+      const [directory, buildLog] = [path.join(store, name, version), path.join(store, name, "build.log")];
+      // The store can also hold a site's files with such names.
+      const foreign = foreignFilesIn(imageArea(path.join(store, name)));
+      if (!foreign.includes(directory)) closeArchives(directory);
+      if (!foreign.includes(buildLog)) closeFile(buildLog);
     } catch (error) {
       // A store that is mounted read-only must not keep the head from starting.
       log.warn({}, `users of the head can read all files of ${name}@${version}: ${messageOf(error)}`);
