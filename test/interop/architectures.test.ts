@@ -10,6 +10,7 @@ import type { NodeResponse } from "../../server/state/model/responses/nodes.ts";
 import { createHeadProcess } from "../support/head/head-process.ts";
 import { readFromHead } from "../support/head/head-socket.ts";
 import { writeImageVersions } from "../support/images/image-versions.ts";
+import { bootWithCurl } from "../support/netboot/node-requests.ts";
 import { createRack } from "../support/network/netns.ts";
 import { exchange, rawDhcp, rawOption } from "../support/network/raw-packets.ts";
 import { temporaryDirectory } from "../support/general/temporary.ts";
@@ -46,7 +47,7 @@ test("machines of both architectures boot from one image name", async (t) => {
   const urlIn = (script: string, file: string): string =>
     new RegExp(`http\\S+/${file}\\b`).exec(script)?.[0] ?? "";
   const overlayOf = async (script: string): Promise<Buffer> => {
-    await curl("-o", join(directory, "overlay"), urlIn(script, "overlay"));
+    await bootWithCurl(curl, script, join(directory, "overlay"));
     return readFileSync(join(directory, "overlay"));
   };
   for (const [name, code] of Object.entries(machines) as [Name, number][]) {

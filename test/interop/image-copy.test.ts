@@ -24,7 +24,7 @@ async function scene(t: TestContext) {
   const shell = async (store: string, script: string): Promise<string> =>
     (await execa("sh", ["-ec", script], { cwd: join(store, image.name, image.version) })).stdout;
   writeImageVersions(source, [image.version]);
-  await shell(source, fill);
+  await shell(source, `chmod 600 initrd.img; ${fill}`);
   const output = new PassThrough();
   const [archive] = await Promise.all([buffer(output), sendVersion(source, image, output)]);
   const manifest = readFileSync(join(source, image.name, image.version, "manifest.json"));

@@ -53,7 +53,7 @@ async function startRestore(t: TestContext) {
   };
   const owner = { uid: 1000, gid: 1000, groups: [] };
   const job = {
-    description: { owner, detached: true, cores: 1, memoryMiB: 0 },
+    description: { owner, hasOwnProc: true, detached: true, cores: 1, memoryMiB: 0 },
     history: { moves: 0, balancingMoves: 0, cpuSeconds: 0 },
     hold: async () => Buffer.of(1),
     queued: () => Buffer.alloc(0),
