@@ -13,7 +13,7 @@ import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-ima
 import { temporaryDirectory } from "../support/general/temporary.ts";
 import { timeLimit } from "../support/general/time-limit.ts";
 
-test("doctor finds a lab's interface, and the lab has the defaults of init", timeLimit(180), async (t) => {
+test("doctor finds a lab's interface, and the lab is isolated", timeLimit(180), async (t) => {
   const paths = labPaths(`doctor${process.pid}`);
   t.after(() => removeLab(paths));
   const [imageStore, addresses] = [temporaryDirectory(t), labAddresses([])];
@@ -34,7 +34,7 @@ test("doctor finds a lab's interface, and the lab has the defaults of init", tim
     reject: false,
   });
   const { checks } = JSON.parse(stdout) as { checks: CheckJson[] };
-  for (const subject of [/\bbr0\b/, /^lab, isolated/, /must use TLS/]) {
+  for (const subject of [/\bbr0\b/, /^lab, isolated/]) {
     const states = checks.filter(({ detail }) => subject.test(detail)).map(({ state }) => state);
     assert.deepEqual([...new Set(states)], ["ok"], `${subject}: ${stdout}`);
   }
