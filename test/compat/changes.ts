@@ -5,7 +5,7 @@ import type { Json } from "./fixtures.ts";
 export const removedNames =
   /^\.provision (?:cache-config|show-rollout|accept-hardware|enrol-tpm|lab mend|lab add\.flags\.--stranger): is missing/;
 
-const removedFields = ["allowPlainBoot", "privateFiles", "requireTls", "liveUpdates"];
+const removedFields = new Set(["allowPlainBoot", "privateFiles", "requireTls", "liveUpdates"]);
 
 /** The default lease time adds these options to NFS mounts. */
 const withoutRetries = (text: string): string => text.replaceAll(",timeo=16,retrans=2", "");
@@ -15,7 +15,7 @@ export function withoutChangedValues(result: Json): Json {
   const isChanged = (item: Json): boolean =>
     /^(?:\{"path":|\[)"[\w./]*allowPlainBoot"|"from":"recovery\./.test(JSON.stringify(item));
   return JSON.parse(withoutRetries(JSON.stringify(result)), (key, value: Json) => {
-    if (removedFields.includes(key)) return undefined;
+    if (removedFields.has(key)) return undefined;
     return Array.isArray(value) ? value.filter((item) => !isChanged(item)) : value;
   }) as Json;
 }
