@@ -159,6 +159,7 @@ test("stopping the service ends the jobs, and leaves no process", limit, async (
   assert.notEqual(await serviceProcesses(), "");
   await head.run("systemctl stop provision");
   assert.equal(await serviceProcesses(), "");
+  await until("the API's port stays reserved", () => succeeds("systemctl is-active provision-port"));
   await assertJobHasEnded(job);
 });
 
