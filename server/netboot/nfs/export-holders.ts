@@ -13,7 +13,7 @@ import { ownExports } from "../../state/model/mounts.ts";
 import type { Database } from "../../state/store/database.ts";
 import { storedValue } from "../../state/store/stored-flag.ts";
 
-/** What a head finds at the path of an export. */
+/** The directory that a head finds at the path of an export. */
 export type Sight = {
   /** The mount points on the way to the directory, the innermost last. */
   mounts: readonly string[];

@@ -25,7 +25,7 @@ export type MirrorReport = {
   problems: readonly PairProblem[];
   /** Only the active head reports this. */
   needs?: Needs | undefined;
-  /** What the standby finds at the paths of the exports. */
+  /** The directories that the standby finds at the paths of the exports. */
   exports?: Sights | undefined;
   /** Why the head's last start has failed. It is not among the problems, because only a handover can show that it is fixed. */
   failure?: PairProblem | undefined;

@@ -52,7 +52,7 @@ export type OverlayInput = {
   programs: NodePrograms;
   /** Absent: the node has no disks that we mind. */
   storage?: StorageConfig | undefined;
-  /** What /shared is mounted from (`10.0.1.1:/shared`), if the head has it, and the options that the NFS server needs (`vers=4.1`). */
+  /** The source of /shared (`10.0.1.1:/shared`), if the head has it, and the options that the NFS server needs (`vers=4.1`). */
   sharedMount: { source: string | undefined; options: string };
   /** The file server's export that nodes mount as /shared instead. */
   sharedSource?: string | undefined;
