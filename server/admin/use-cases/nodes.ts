@@ -1,3 +1,4 @@
+import { mapInSlices } from "../../base/lib/slices.ts";
 import { asNode, type InventoryView, noChange } from "../../state/inventory/change.ts";
 import { allFiles, diffNode, isEmptyDiff } from "../../state/inventory/diff.ts";
 import { editNodes } from "../../state/inventory/edit.ts";
@@ -67,7 +68,7 @@ export class NodeUseCases {
           hint: "provision help set-node",
           reason: { code: "nothing-to-set" },
         });
-      const edits = editNodes(nodes, request, view).map((update) => ({
+      const edits = await mapInSlices(editNodes(nodes, request, view), (update) => ({
         ...update,
         diff: diffNode(update.before, update.after, allFiles),
       }));

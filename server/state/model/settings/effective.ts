@@ -1,5 +1,5 @@
 import type { Lineage } from "../lineage.ts";
-import type { ClusterNode } from "../node.ts";
+import type { ClusterNode, Group } from "../node.ts";
 import { usesBootNic, withBootNic } from "./boot-nic.ts";
 import { derivesAddresses, withDerivedAddresses } from "./derived-addresses.ts";
 import { withNamedNics } from "./nic-positions.ts";
@@ -16,13 +16,17 @@ export type SettingOrigin = { path: readonly string[]; value: unknown; from: str
 type Inheriting = Pick<ClusterNode, "groups" | "settings"> & { ip?: string; macs?: readonly string[] };
 type Lineages = { lineage: (groups: readonly string[]) => Lineage };
 
-/** The settings of a group inheritance chain: as they are written, and with names for the NICs. */
-type GroupSettings = { written: EffectiveSettings; named: EffectiveSettings; differByNode: boolean };
+/** The settings of a group inheritance chain: as they are written, with names for the NICs, and merged with those of each node. */
+type GroupSettings = {
+  written: EffectiveSettings;
+  named: EffectiveSettings;
+  differByNode: boolean;
+  ofNode: WeakMap<Inheriting, EffectiveSettings>;
+};
 
-/** Caches the merged settings of each group inheritance chain. */
-const ofLineage = new WeakMap<Lineage, GroupSettings>();
-/** Caches the merged settings of each node. An entry is valid while the node's inheritance chain stays the same. */
-const ofNode = new WeakMap<Inheriting, { lineage: Lineage; settings: EffectiveSettings }>();
+/** A chain is cached by its groups, because each check of a change builds the same chains again. */
+type Chain = { settings?: GroupSettings; longer: WeakMap<Group, Chain> };
+const emptyChain: Chain = { longer: new WeakMap() };
 
 /**
  * Returns a node's settings after inheritance, with its derived addresses and with names for the NICs that are given by position. The
@@ -33,12 +37,12 @@ export function effectiveSettings(node: Inheriting, { lineage: lineages }: Linea
   const lineage = lineages(node.groups);
   const ofGroups = settingsOfLineage(lineage);
   if (node.settings === undefined && !ofGroups.differByNode) return ofGroups.named;
-  const known = ofNode.get(node);
-  if (known?.lineage === lineage) return known.settings;
+  const known = ofGroups.ofNode.get(node);
+  if (known !== undefined) return known;
   const named =
     node.settings === undefined ? ofGroups.named : withNamedNics(withOwnSections(node.settings, lineage));
   const settings = withBootNic(node.ip ? withDerivedAddresses(named, node.ip) : named, node.macs?.[0]);
-  ofNode.set(node, { lineage, settings });
+  ofGroups.ofNode.set(node, settings);
   return settings;
 }
 
@@ -48,14 +52,15 @@ export function settingOrigins(node: Inheriting, { lineage }: Lineages): Setting
 }
 
 function settingsOfLineage(lineage: Lineage): GroupSettings {
-  let settings = ofLineage.get(lineage);
-  if (settings === undefined) {
+  let chain = emptyChain;
+  for (const { group } of lineage)
+    chain = chain.longer.getOrInsertComputed(group, () => ({ longer: new WeakMap() }));
+  if (chain.settings === undefined) {
     const written = mergedSettings(layersOfLineage(lineage));
     const differByNode = derivesAddresses(written) || usesBootNic(written);
-    settings = { written, named: withNamedNics(written), differByNode };
-    ofLineage.set(lineage, settings);
+    chain.settings = { written, named: withNamedNics(written), differByNode, ofNode: new WeakMap() };
   }
-  return settings;
+  return chain.settings;
 }
 
 /** Merges only the sections that a node sets. The others are those of its groups, and the same objects for all of their nodes. */
