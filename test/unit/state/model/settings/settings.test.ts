@@ -91,6 +91,8 @@ test("nodes with the same groups share one settings object until a group changes
   assert.equal(effectiveSettings(one, directory), effectiveSettings(other, directory));
   const own = node({ root: "ram" }, "compute");
   assert.equal(effectiveSettings(own, directory), effectiveSettings(own, directory));
+  const rebuilt = { lineage: lineagesOf((name) => groups[name]) };
+  assert.equal(effectiveSettings(own, rebuilt), effectiveSettings(own, directory));
   const changed = {
     lineage: lineagesOf((name) => ({ ...groups[name], name, kernelArguments: [], settings: {} })),
   };
