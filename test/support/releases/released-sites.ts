@@ -150,6 +150,8 @@ export const releasedSites: readonly {
         symlinkSync(join(head, name), join(site, name));
       }
       appendFileSync(config, `templates: ${head}/templates\n`);
+      // Outside a site's directory, a new use of a template that others cannot read is refused.
+      for (const file of globSync(`${head}/templates/*`)) chmodSync(file, 0o644);
       return run("apply", site);
     },
   },
