@@ -18,16 +18,17 @@ export function withSlurmPrivacy(
   const { private: isUnreadable = false, ...readable } = entry;
   const { path, base64 = "", executable = false } = entry;
   const hidden = { ...entry, private: true };
-  if (!keepsMode(path) || path.startsWith("slurmctld.d/")) return standsOut ? hidden : entry;
+  if (standsOut) return hidden;
+  if (!keepsMode(path) || path.startsWith("slurmctld.d/")) return entry;
   const text = bytesOf(entry).toString();
   if ([text, { base64 }].some((content) => secretKindOf(path, content) !== undefined)) return hidden;
-  if (!isUnreadable && !standsOut) return entry;
+  if (!isUnreadable) return entry;
   const hasCredential = credential.test(text);
   if (!path.startsWith("slurm.d/")) return hasCredential ? hidden : readable;
   const hasStrictUmask = ["cluster.yaml", "slurm.d"].every(
     (name) => ((statSync(join(directory, name), { throwIfNoEntry: false })?.mode ?? 0) & 0o004) === 0,
   );
-  if (standsOut || !hasStrictUmask) return hidden;
+  if (!hasStrictUmask) return hidden;
   const isNeeded = !hasCredential && (executable || /\.(?:conf|lua|sh|py)$/.test(path));
   warnings.push(
     `the checkout's umask hides whether ${path} is private; it counts as ${isNeeded ? "public" : "private"}`,

@@ -383,6 +383,17 @@ test("a strict umask does not hide Slurm's configuration and scripts from users"
   );
 });
 
+test("one of Slurm's standard files stays private if it is stricter than the cluster file", async (t) => {
+  const { site } = scene(t);
+  writeSiteFiles(site, { ...siteVersion(1), "cgroup.conf": "", "job_submit.lua": "" });
+  chmodSync(join(site, "job_submit.lua"), 0o600);
+  const { siteFiles } = await readSite(site);
+  assert.deepEqual(
+    siteFiles.filter((entry) => entry.private).map(({ path }) => path),
+    ["job_submit.lua"],
+  );
+});
+
 test("a script keeps working on a head whose own copies were never applied", async (t) => {
   const { site, directory, config, run, inEffect, markBuilt } = scene(t);
   appendFileSync(config, `templates: ${site}/templates\n`);
