@@ -6,6 +6,7 @@ import type { BootPlans } from "../netboot/boot/boot-plans.ts";
 import { bootUrls } from "../netboot/boot/boot-urls.ts";
 import { NodeInitrds } from "../netboot/boot/node-initrds.ts";
 import { SmallInitrdStore } from "../nodes/image/initrd/small-initrd-store.ts";
+import { openVersion } from "../nodes/image/tree-access.ts";
 import { OneTimeFiles } from "../nodes/boot-once/files.ts";
 import { RackCaches } from "../netboot/caches/rack-caches.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
@@ -232,6 +233,7 @@ function rootArgumentOf(
 ): (image: ImageVersion, form: RootForm) => string {
   const nfsExports = exportsOf(config);
   return (image, form) => {
+    if (form === "directory") openVersion(image);
     const { source, options } =
       form === "file" ? rootFileMount(nfsExports, roots.pathOf(image)) : rootMount(nfsExports, image.root);
     return `${form === "file" ? "nfsfile" : "nfs4"}:${source}:${options}`;

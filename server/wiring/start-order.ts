@@ -8,6 +8,8 @@ import { builtLoaders } from "../netboot/boot/loader-directories.ts";
 import { bmcSetupComponent } from "../nodes/bmc/component.ts";
 import { bootOnceComponent } from "../nodes/boot-once/component.ts";
 import { discoveryComponent } from "../nodes/discovery/component.ts";
+import { closeVersions } from "../nodes/image/tree-access.ts";
+import { needlesslyOpen } from "../nodes/image/uses.ts";
 import { rebootComponent } from "../nodes/rollouts/component.ts";
 import { rotationComponent } from "../nodes/rotations/component.ts";
 import { asComponent, atStart, atStop, type Component, overlapping } from "../state/host/components.ts";
@@ -64,6 +66,8 @@ export function startOrder(
     monitoring(core, servers),
     // These start before the boot servers, because a node that boots uses them.
     nfs.begin,
+    // Slurm's controller and the boots open the versions that they need, so this step comes before them.
+    atStart("images", () => closeVersions(needlesslyOpen(core), log)),
     sharedServices(core, servers),
     isTakeover ? undefined : lateMounts(core, options),
     atStart("loaders", () => makeGrubImages(builtLoaders(config), log)),

@@ -36,6 +36,7 @@ import { shareFiles } from "./share-files.ts";
 import { sealTree } from "./tree.ts";
 import { createImageCatalog, storedVersion } from "./versions.ts";
 import { closeArchives } from "./archive-modes.ts";
+import { closeVersion } from "./tree-access.ts";
 
 /** What is known of a version before its tree is looked at. */
 export type VersionFacts = Pick<
@@ -220,6 +221,7 @@ export function publishVersion(
   writeFileSync(path.join(workspace, versionFiles.manifest), text, { flush: true });
   // From here on, the manifest is the record.
   rmSync(path.join(workspace, recordName), { force: true });
+  closeVersion(workspace);
   renameSync(workspace, path.join(directory, version));
   return storedVersion(store, { name: built.name, version });
 }

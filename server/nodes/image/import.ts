@@ -148,7 +148,6 @@ export async function adoptTree(
         epochSeconds: Math.floor(Date.now() / 1000),
       },
     );
-    chmodSync(workspace, 0o755);
     const inputsDigest = createHash("sha256").update(`tree ${built.rootDigest}\n`).digest("hex");
     version = publishVersion(workspace, { ...built, inputsDigest }, store);
     options.log.info(

@@ -1,5 +1,6 @@
 import { namesOf } from "../../../common/fold-names.ts";
 import type { BootPlans } from "../../netboot/boot/boot-plans.ts";
+import { rootFormOf } from "../../netboot/boot/root-arguments.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { Directory } from "../../state/model/directory.ts";
@@ -20,6 +21,7 @@ import type { ClusterNode } from "../../state/model/node.ts";
 import { needsItsImage } from "../../state/model/root-readers.ts";
 import { inherited } from "../../state/model/inherited.ts";
 import { headsOfStore, isSamePlace } from "./store-heads.ts";
+import { isOpen } from "./tree-access.ts";
 
 export type ImageUseDeps = {
   config: Config;
@@ -105,10 +107,32 @@ export function usesOfImage({ config, directory, bootPlans, catalog }: ImageUseD
     ...awaited.map((reference) => `named as ${reference} in the configuration or the inventory`),
     ...(booting.length === 0 ? [] : [`supplies the boot loaders of ${namesOf(booting)}`]),
     ...(Object.hasOwn(config.images, name) ? ["rebuilt on a schedule in the configuration"] : []),
-    ...headsOfStore(config.imageStore)
-      .filter((file) => !isSamePlace(file, config.file))
-      .map((file) => `the head of ${file} has the same image store`),
+    ...otherHeadsOfStore(config).map((file) => `the head of ${file} has the same image store`),
   ];
+}
+
+function otherHeadsOfStore(config: Config): string[] {
+  return headsOfStore(config.imageStore).filter((file) => !isSamePlace(file, config.file));
+}
+
+/**
+ * Returns the versions that users can enter without need. A version that a node runs is not among them, because the node may have
+ * booted with another setting `root` than it has now. Another head's needs are not known here.
+ */
+export function needlesslyOpen(deps: ImageUseDeps): ImageVersion[] {
+  const open = deps.catalog.list().filter(isOpen);
+  if (open.length === 0 || otherHeadsOfStore(deps.config).length > 0) return [];
+  const [uses, planOf] = [imageUses(deps), deps.bootPlans.planner()];
+  const planned = new Set(
+    deps.directory.nodes().flatMap((node) => {
+      const { image, root } = planOf(node);
+      return image !== undefined && rootFormOf(image, root) === "directory" ? image.root : [];
+    }),
+  );
+  return open.filter((image) => {
+    const { running, slurm } = uses.ofVersion(image);
+    return running.length === 0 && slurm !== true && !planned.has(image.root);
+  });
 }
 
 /** Returns the version of a node's last boot. A node that is loading its next kernel with kexec also still runs the previous one. */

@@ -193,7 +193,8 @@ class ManifestCache {
   readonly #entries = new Map<string, { stamp: string; manifest: Manifest | undefined }>();
 
   read(file: string): Manifest | undefined {
-    const stat = statSync(file, { throwIfNoEntry: false });
+    // A regular user cannot enter the directory of a version.
+    const stat = orUndefined(() => statSync(file, { throwIfNoEntry: false }));
     if (stat === undefined) {
       this.#entries.delete(file);
       return undefined;
@@ -239,6 +240,7 @@ function manifestProblem(
     return unusable(`is damaged: ${error.issues[0]?.path.join(".") || "its content"} is missing or invalid`);
   } catch (error) {
     if (error instanceof SyntaxError) return unusable("is damaged: it is empty or not valid JSON");
+    if (errnoOf(error) === "EACCES") return { ...unusable("needs root"), hint: "run the command with sudo" };
     return unusable(errnoOf(error) === "ENOENT" ? "is missing" : `cannot be read: ${messageOf(error)}`);
   }
 }

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { type Accounts, mergeAccounts, nothingAdded } from "../../../common/accounts.ts";
 import { resolveInside } from "../../nodes/image/foreign-tree.ts";
 import { sandboxedDaemon } from "../../nodes/image/sandbox.ts";
+import { openVersion } from "../../nodes/image/tree-access.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { readOrEmpty, replaceFile } from "../../base/os/files.ts";
 import type { Program } from "../../base/os/program.ts";
@@ -73,6 +74,7 @@ export function controllerProgram({
     command: async (input) => {
       await prepareQueue(layout, hasTwoHeads);
       await repair.run();
+      openVersion(input.image);
       writeClient(layout, input.image, input.conf, input.site.files);
       writeSettings(layout, input);
       writeHosts(layout, input.head, hosts());

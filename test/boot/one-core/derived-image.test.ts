@@ -43,7 +43,7 @@ test("a definition adds files, a script and kernel arguments to its base", timeL
   assert.equal(readlinkSync(place("bin")), "usr/bin");
   assert.deepEqual(
     ["etc/site/a file", "usr/bin/tool", "root", ".."].map((file) => statSync(place(file)).mode & 0o777),
-    [0o600, 0o755, 0o700, 0o755],
+    [0o600, 0o755, 0o700, 0o700],
   );
   assert.deepEqual(
     readdirSync(place("etc")).filter((name) => ["hosts", "resolv.conf"].includes(name)),

@@ -108,7 +108,6 @@ export async function deriveImage(derivation: Derivation, options: DeriveOptions
         epochSeconds: Math.floor(Date.now() / 1000),
       },
     );
-    chmodSync(workspace, 0o755);
     return built;
   });
 }

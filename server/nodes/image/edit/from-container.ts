@@ -106,7 +106,6 @@ export async function buildFromContainer(
       },
     );
     if (built.system !== undefined) notes.push(...systemNotes(built.system));
-    chmodSync(workspace, 0o755);
     return built;
   });
   for (const note of notes) options.onNote?.(note);

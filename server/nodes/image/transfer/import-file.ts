@@ -119,7 +119,6 @@ async function addVersion(
     removeTreeSync(path.join(workspace, versionFiles.manifest));
     await flushTree(workspace);
     signal.throwIfAborted();
-    chmodSync(workspace, 0o755);
     return publishVersion(workspace, { ...manifest, name }, store, manifest.version);
   } catch (cause) {
     await removeWorkspace(workspace);

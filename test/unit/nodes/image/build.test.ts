@@ -147,16 +147,12 @@ describe("build of an image", () => {
     assert.deepEqual(leftovers(), []);
   });
 
-  it("leaves directories that everybody may enter and only their owner change", async () => {
+  it("closes the version to users, and leaves the other directories open", async () => {
     const { version } = await build();
-    for (const place of [
-      bench.store,
-      path.join(version.root, "../.."),
-      path.join(version.root, ".."),
-      version.root,
-    ]) {
+    for (const place of [bench.store, path.join(version.root, "../.."), version.root]) {
       assert.equal(statSync(place).mode & 0o777, 0o755, place);
     }
+    assert.equal(statSync(path.dirname(version.root)).mode & 0o777, 0o700);
   });
 
   it("gives mmdebstrap the definition, and nothing of the builder's environment", async () => {

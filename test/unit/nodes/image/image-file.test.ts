@@ -62,6 +62,7 @@ test("a version arrives with its name, files and unknown fields, and only once",
   assert.deepEqual([first.version.version, first.version.tags, first.cached], [version, ["current"], false]);
   const copy = join(target, "debian-13", version);
   assert.deepEqual(readFileSync(join(copy, "rootfs/usr/data")), readFileSync(join(place, "rootfs/usr/data")));
+  assert.equal(statSync(copy).mode & 0o777, 0o700);
   assert.equal(statSync(join(copy, "initrd.img")).mode & 0o777, 0o600);
   assert.match(readFileSync(join(copy, "manifest.json"), "utf8"), /"laterField": 7/);
   const again = await read({ tag: "canary" });

@@ -4,8 +4,10 @@ import {
   hostArchitecture,
   type ImageArchitecture,
 } from "../../../../server/state/model/image-architecture.ts";
-import { imageUses, neededRootFiles } from "../../../../server/nodes/image/uses.ts";
+import { imageUses, neededRootFiles, needlesslyOpen } from "../../../../server/nodes/image/uses.ts";
 import { openBootRack } from "../../../support/netboot/boot-rack.ts";
+import { serveHead } from "../../../support/head/served-head.ts";
+import { writeImageVersions } from "../../../support/images/image-versions.ts";
 
 const slurm = { headImages: (): string[] => [] };
 
@@ -103,4 +105,20 @@ test("one architecture of a tag is also used for its loaders and for Slurm's con
   assert.deepEqual(users("debian-13:current", "arm64", "amd64"), []);
   assert.deepEqual(users("work:current", hostArchitecture, foreign, true), ["n1"]);
   assert.deepEqual(users("work:current", hostArchitecture, foreign), []);
+});
+
+test("a version stays open while a node or Slurm runs from it", async (t) => {
+  const { core, run } = await serveHead(t);
+  const [unused, ofNode, ofSlurm] = ["20260101-00000001", "20260102-00000002", "20260103-00000003"];
+  writeImageVersions(core.config.imageStore, [unused, ofNode, ofSlurm]);
+  await run("add-node", "n1", "--mac", "02:aa:00:00:00:01");
+  const event = { ...core.tracker.subjectOf(core.directory.byName("n1") ?? assert.fail()), atMs: Date.now() };
+  const transfer = { file: `debian-13@${ofNode}`, bytes: 1, durationMs: 1, via: "http" } as const;
+  core.tracker.record({ kind: "kernel", ...event, ...transfer });
+  core.tracker.record({ kind: "up", ...event });
+  t.mock.method(core.slurm, "headImages", () => [`debian-13@${ofSlurm}`]);
+  assert.deepEqual(
+    needlesslyOpen(core).map(({ version }) => version),
+    [unused],
+  );
 });

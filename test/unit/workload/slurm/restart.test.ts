@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { chmodSync, existsSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { chmodSync, existsSync, rmSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { monotonicClock } from "../../../../server/base/lib/clock.ts";
@@ -36,6 +36,7 @@ async function startingController(t: TestContext) {
   const loader = `usr/lib/${architectureNames[hostArchitecture].dynamicLoader}`;
   writeFiles(root, { [loader]: commands(directory) });
   chmodSync(join(root, loader), 0o755);
+  chmodSync(dirname(root), 0o700);
   const launch = t.mock.method(machine, "startAttached", async (): Promise<Child> => {
     const exit = Promise.withResolvers<Awaited<Child["exited"]>>();
     const end = async (): Promise<void> => {
@@ -63,6 +64,7 @@ async function startingController(t: TestContext) {
     refuse,
     directory,
     launch,
+    root,
     reaches: (detail: RegExp) => until(String(detail), () => detail.test(supervisor.status().detail)),
     listen: (jobs = "") => writeFiles(directory, { jobs, listening: "" }),
     disable: (signal?: AbortSignal) =>
@@ -158,4 +160,10 @@ test("disable changes nothing if it is cancelled, or if the start takes too long
   t.mock.method(monotonicClock, "nowMs", () => Number.MAX_SAFE_INTEGER);
   await assert.rejects(late, { code: "conflict", message: /still starting after 120 s/ });
   assert.notEqual(slurm.core.slurm.setup, undefined);
+});
+
+test("users can enter the version from which they run Slurm's commands", async (t) => {
+  await using slurm = await startingController(t);
+  await until("the launch", () => slurm.launch.mock.callCount() > 0);
+  assert.equal(statSync(dirname(slurm.root)).mode & 0o777, 0o755);
 });
