@@ -1,6 +1,8 @@
 import type { LocalServer } from "../local/server.ts";
 import type { Member } from "../../common/membership.ts";
 import type { Peers } from "../peers/channel.ts";
+import { bootClockMs } from "../gossip/clock.ts";
+import { JobLedger } from "../records/ledger.ts";
 import type { ExportedDirectory } from "../shared/mount-table.ts";
 import { PathComparison } from "../shared/path-comparison.ts";
 import { SharedDirectories } from "../shared/shared-directories.ts";
@@ -44,10 +46,17 @@ export type ServeJobsDeps = {
 };
 
 /** Serves mexec, mps and mkill: handles jobs submitted on this machine and jobs sent here by other nodes. */
-export function serveJobs(deps: ServeJobsDeps): { host: JobHost; submitted: SubmittedJobs } {
+export function serveJobs(deps: ServeJobsDeps): {
+  host: JobHost;
+  submitted: SubmittedJobs;
+  ledger: JobLedger;
+} {
   const { node, local, peers, members, allMembers, learn, say, nowMs, sleep } = deps;
   const shared = new SharedDirectories({ peers, exported: deps.shared, say });
   const comparison = new PathComparison({ peers, shared });
+  const file = `${local.socket}.records`;
+  const ledger = new JobLedger({ file, node, userName: deps.userName, nowMs: bootClockMs, say });
+  ledger.recover(() => false);
   const submitted = new SubmittedJobs({
     node,
     nextNumber: () => host.nextNumber(),
@@ -121,5 +130,5 @@ export function serveJobs(deps: ServeJobsDeps): { host: JobHost; submitted: Subm
     else loaded.answer(channel, hello);
   });
   local.handle("migrate", (connection, request) => migration.load().migrate(connection, request));
-  return { host, submitted };
+  return { host, submitted, ledger };
 }

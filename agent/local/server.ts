@@ -45,6 +45,10 @@ export class LocalServer {
     return this.#native;
   }
 
+  get socket(): string {
+    return this.#options.socket;
+  }
+
   handle(kind: string, handler: LocalHandler): void {
     this.#handlers.set(kind, handler);
   }
