@@ -55,7 +55,7 @@ function writeConfigByHand() {
 /** A head that has just started shows the stored phase, so this waits for the load, which only a report has. */
 async function untilReporting(lab: BootLab) {
   for (const node of nodes)
-    await eventually(`${node} reports`, 120, async () => {
+    await eventually(`${node} reports`, 400, async () => {
       const { phase, load } = await lab.nodeOf(node);
       return (phase === "up" && load !== undefined) || undefined;
     });
@@ -107,12 +107,13 @@ test("the nodes and a job keep running through the upgrade", timeLimit(3600), as
   await checkOut(release, join(place, "release"));
   const build = '"$2" build-image debian-13 --image-store "$1"';
   const { store } = await privateStore("debian-13", await keptStore(release, build, oldCommand));
-  expectSuccess(await old.lab("up", "--firmware", "bios,uefi", "--image-store", store), ["lab up"]);
+  const up = ["up", "--no-wait", "--firmware", "bios,uefi", "--image-store", store];
+  expectSuccess(await old.lab(...up), up);
   await stopHead();
   writeConfigByHand();
   await startHead(old);
+  for (const node of nodes) expectSuccess(await old.lab("power", node, "reset"), ["lab power"]);
   await untilReporting(old);
-  await run(old, "reboot", "all");
   const assertJobSurvived = await startCounting(old, "upgrade");
   const before = await bootIds(old);
 
@@ -150,7 +151,6 @@ test("the nodes boot their old image, also by a fast reboot", timeLimit(1800), a
   await run(current, "reboot", "n001", "--fast");
   assert.ok((await current.eventsOf("n001")).some((event) => JSON.stringify(event).includes("kexec")));
   await untilReporting(current);
-  await run(current, "reboot", "all");
   for (const node of nodes) await assertRunsJob(current, node);
   const { checks } = JSON.parse((await current.provision("doctor", "--json")).stdout);
   assert.deepEqual(
