@@ -13,7 +13,7 @@ const [old, current] = ["20260101-00000001", "20260102-00000002"];
 test("users can enter a stored version only while a node needs its directory", async (t) => {
   const directory = temporaryDirectory(t);
   const rack = await createRack({ clients: [] });
-  const head = createHeadProcess(rack, directory);
+  const head = createHeadProcess(rack, directory, { nfsBackend: "none" });
   t.after(async () => {
     await head.stop("SIGKILL");
     await rack.dispose();
