@@ -20,7 +20,14 @@ async function run(): Promise<void> {
   raisePriority();
   const members = new Members();
   const shared = exports.map(parseExport);
-  const cluster = startCluster({ members, program, socket, shared, say: (line) => head.say(line) });
+  const cluster = startCluster({
+    members,
+    program,
+    socket,
+    shared,
+    askHead: (request, limitMs) => head.request(request, limitMs),
+    say: (line) => head.say(line),
+  });
   const head: HeadSocket = new HeadSocket({
     path: headSocket,
     version,

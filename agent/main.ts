@@ -2,6 +2,7 @@ import { uptime } from "node:os";
 import { join } from "node:path";
 import type { AgentConfig } from "../common/contract.ts";
 import { messageOf } from "../common/errors.ts";
+import type { JobResponse } from "../common/job-records.ts";
 import { taskProgram } from "../common/tasks.ts";
 import { authorityOf, loadConfig } from "./config.ts";
 import { type Confinement, confineProcesses } from "./confinement/confinement.ts";
@@ -21,6 +22,7 @@ import { nodeReadiness } from "./readiness/node-readiness.ts";
 import type { Readiness } from "./readiness/readiness.ts";
 import { machineKexec } from "./reboot/kexec.ts";
 import { restart } from "./reboot/restart.ts";
+import type { AskHead } from "./records/delivery.ts";
 import type { RootKeeper } from "./root-disk/keeper.ts";
 import { machineRootKeeper } from "./root-disk/machine.ts";
 import { adoptAuthorities } from "./session/authorities.ts";
@@ -130,7 +132,7 @@ function createAgent(config: AgentConfig, confinement: Confinement, signal: Abor
   const members = new Members();
   const joining = createJoining(head, members);
   const jobStartsMs = new Map<number, number>();
-  const cluster = startClusterServices(members, confinement, jobStartsMs);
+  const cluster = startClusterServices(members, confinement, jobStartsMs, askHeadOver(head, config));
   const rebootOrder = createRebootOrder(config, head, members, cluster);
   const updater = createUpdater(config, members);
   const health = createHealth({
@@ -278,9 +280,11 @@ function startClusterServices(
   members: Members,
   { jobCpus }: Confinement,
   jobStartsMs: Map<number, number>,
+  askHead: AskHead,
 ): Cluster {
   return startCluster({
     members,
+    askHead,
     onJobStart: (uid) => void jobStartsMs.set(uid, performance.now()),
     program: nativeProgram,
     socket: join(stateDirectory, "agent.sock"),
@@ -288,6 +292,15 @@ function startClusterServices(
     shared: [],
     say,
   });
+}
+
+function askHeadOver(head: HeadClient, { token }: AgentConfig): AskHead {
+  return async (request, limitMs) => {
+    const { secret } = openCredential(credentialFile, token);
+    const { status, body } = await head.post("/job-records", secret, request, { limitMs });
+    if (status !== 200) throw new Error(`the head returned HTTP status ${status}`);
+    return JSON.parse(body) as JobResponse;
+  };
 }
 
 function createRebootOrder(

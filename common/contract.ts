@@ -10,6 +10,7 @@
  *     POST /report       credential                 NodeReport           204; 403 when the credential is not this boot's
  *     POST /wipe         boot token, spent or not   WipeRequest          204: spent, wipe now; 403: never
  *     POST /incidents    credential                 see incidents.ts     204: stored; 429: repeat it later
+ *     POST /job-records  credential                 see job-records.ts   200: JobResponse
  *     POST /next-boot    credential                 see next-boot.ts
  *     POST /task         credential                 see tasks.ts
  *     GET  /updates      its own TLS                see updates.ts

@@ -7,6 +7,7 @@ import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { type LocalRequest, refuse } from "../local/server.ts";
 import type { Channel, Peers } from "../peers/channel.ts";
+import { askMember, reply } from "../peers/question.ts";
 import type { JobHost } from "./host.ts";
 import { jobTable } from "./job-table.ts";
 import { MemberRangeError, namesInRange } from "./member-range.ts";
@@ -24,19 +25,8 @@ export type ListingDeps = {
   members: () => readonly Member[];
   /** Includes the members that are down. */
   allMembers: () => readonly Member[];
-  /** Rejects when the signal aborts. */
-  sleep: (ms: number) => Promise<unknown>;
   nowMs: () => number;
 };
-
-/**
- * A node that has not responded within this time is named on standard error. The first request to a node includes a TLS
- * handshake, which takes seconds if either side is overloaded. A closed connection ends the wait at once.
- */
-const answerLimitMs = 10_000;
-
-/** Kinds of the one message of a channel `jobs` or `kill`. */
-const answerKind = 1;
 
 /** mps and mkill, on the machine whose user asks and on the nodes that are asked. */
 export class JobListing {
@@ -67,7 +57,7 @@ export class JobListing {
     const lists = await Promise.all(
       asked.map(async (member) => {
         if (member.name === node()) return await this.#here();
-        const answer = recordsOf(await this.#ask(member, "jobs", {}));
+        const answer = recordsOf(await askMember(this.#deps.peers, member, "jobs", {}));
         if (answer === undefined) silent.push(member.name);
         return answer ?? [];
       }),
@@ -101,27 +91,12 @@ export class JobListing {
     else if (member.name === node()) refusal = this.#signal(number, signal, uid);
     else
       refusal =
-        (await this.#ask(member, "kill", { number, signal, uid })) ?? `${member.name} did not respond`;
+        (await askMember(this.#deps.peers, member, "kill", { number, signal, uid })) ??
+        `${member.name} did not respond`;
     const failed = refusal !== undefined && refusal !== "";
     if (failed) connection.send(frame.note, `mkill: ${escapeControls(refusal ?? "")}\n`);
     connection.send(frame.done, Uint8Array.of(failed ? 1 : 0));
     connection.hangUp();
-  }
-
-  /** The text that a member answers; undefined: none in time. */
-  #ask(member: Member, kind: string, hello: object): Promise<string | undefined> {
-    const { promise, resolve } = Promise.withResolvers<string | undefined>();
-    void this.#deps.sleep(answerLimitMs).then(() => resolve(undefined));
-    const opened = (channel: Channel): void => {
-      channel.onMessage = (_kind, bytes) => {
-        resolve(Buffer.from(bytes).toString());
-        channel.end();
-      };
-      channel.onClose = () => resolve(undefined);
-    };
-    // Not waited for: to a node that is dead it takes longer than an answer may.
-    this.#deps.peers.open(member.id, kind, hello).then(opened, () => resolve(undefined));
-    return promise;
   }
 
   async #here(): Promise<JobRecord[]> {
@@ -136,15 +111,13 @@ export class JobListing {
   }
 
   async #answerJobs(channel: Channel): Promise<void> {
-    channel.send(answerKind, Buffer.from(JSON.stringify(await this.#here())));
-    channel.end();
+    reply(channel, JSON.stringify(await this.#here()));
   }
 
   #answerKill(channel: Channel, bytes: Uint8Array): void {
     const hello = JSON.parse(Buffer.from(bytes).toString()) as Record<string, unknown>;
     const refusal = this.#signal(Number(hello["number"]), Number(hello["signal"]), Number(hello["uid"]));
-    channel.send(answerKind, Buffer.from(refusal ?? ""));
-    channel.end();
+    reply(channel, refusal ?? "");
   }
 }
 

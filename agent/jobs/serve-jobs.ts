@@ -2,7 +2,11 @@ import type { LocalServer } from "../local/server.ts";
 import type { Member } from "../../common/membership.ts";
 import type { Peers } from "../peers/channel.ts";
 import { bootClockMs } from "../gossip/clock.ts";
+import type { AskHead } from "../records/delivery.ts";
+import { listEnded } from "../records/ended.ts";
 import { JobLedger } from "../records/ledger.ts";
+import { RecordSearch } from "../records/search.ts";
+import { waitForJobs } from "../records/wait.ts";
 import type { ExportedDirectory } from "../shared/mount-table.ts";
 import { PathComparison } from "../shared/path-comparison.ts";
 import { SharedDirectories } from "../shared/shared-directories.ts";
@@ -35,6 +39,7 @@ export type ServeJobsDeps = {
   /** Why jobs of this user are not run here; undefined: they are. */
   refusal: (uid: number) => string | undefined;
   onJobStart?: HostDeps["onJobStart"];
+  askHead?: AskHead | undefined;
   /** The directories that this machine exports to others. */
   shared: readonly ExportedDirectory[];
   userName: (uid: number) => string;
@@ -100,7 +105,6 @@ export function serveJobs(deps: ServeJobsDeps): {
     peers,
     members,
     allMembers,
-    sleep,
     nowMs,
   });
   peers.handle("job", (channel, hello, from) => host.take(channel, hello, from));
@@ -122,6 +126,9 @@ export function serveJobs(deps: ServeJobsDeps): {
   local.handle("detach", (connection, request) => submitted.detach(connection, request));
   local.handle("jobs", (connection, request) => listing.list(connection, request));
   local.handle("kill", (connection, request) => listing.kill(connection, request));
+  const search = new RecordSearch({ ...deps, ledger, ledgerNowMs: bootClockMs });
+  local.handle("ended", (connection, request) => listEnded(connection, request, search));
+  local.handle("wait", (connection, request) => waitForJobs(connection, request, { search, sleep }));
   peers.handle("migration", (channel, hello, from) => migration.load().take(channel, hello, from));
   // A search for a job asks every node, and must not make them all load the code.
   peers.handle("migration-request", (channel, hello) => {

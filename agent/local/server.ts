@@ -23,7 +23,7 @@ const restartMs = 1000;
 const restartMostMs = 60_000;
 
 /** The reply to these requests can show that a job has ended, so the client must then see the job's files. */
-const kindsThatReportJobs = new Set<unknown>(["run", "jobs", "kill", "migrate"]);
+const kindsThatReportJobs = new Set<unknown>(["run", "jobs", "kill", "migrate", "ended", "wait"]);
 
 /** Serves the agent's local socket. Each connection carries one request from a program on this machine. */
 export class LocalServer {

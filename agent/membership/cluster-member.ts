@@ -27,6 +27,7 @@ import { RequestRateTable, withRequestRates } from "./request-rates.ts";
 import type { Peers } from "../peers/channel.ts";
 import { Placement } from "../placement/placement.ts";
 import type { RunningJob } from "../placement/reserve.ts";
+import { type AskHead, RecordDelivery } from "../records/delivery.ts";
 import type { ExportedDirectory } from "../shared/mount-table.ts";
 
 export type MemberDeps = {
@@ -38,6 +39,8 @@ export type MemberDeps = {
   readKernelFile?: (path: string) => string | undefined;
   /** The directories that this machine exports to others. */
   shared: readonly ExportedDirectory[];
+  /** Without it, the records of jobs stay on this machine. */
+  askHead?: AskHead | undefined;
   /** Is called for each job that mexecd starts here. */
   onJobStart?: (uid: number) => void;
   say: (line: string) => void;
@@ -64,6 +67,7 @@ const ratesWaitMs = 1000;
 
 /** Connects gossip, placement and job execution for one member ID. */
 export class ClusterMember {
+  readonly records: RecordDelivery;
   readonly #deps: MemberDeps;
   readonly #asks: Asks;
   readonly #placement: Placement;
@@ -119,7 +123,7 @@ export class ClusterMember {
       isBackend: () => members.byId(own.id)?.serves === true,
     });
     const users = new UserNames();
-    const { host, submitted } = serveJobs({
+    const { host, submitted, ledger } = serveJobs({
       node: () => members.byId(own.id)?.name ?? own.name,
       local,
       peers,
@@ -128,6 +132,7 @@ export class ClusterMember {
       load: (id) => this.#gossip?.server.table().get(id, bootClockMs()),
       place: placerOf(this.#placement),
       onJobStart: deps.onJobStart,
+      askHead: deps.askHead,
       learn: (uid, command, peakMiB) => this.#placement.remember(uid, command, peakMiB),
       claim: (reservation, from) => this.#claim(reservation, from),
       refusal: (uid) => this.#refusal(uid),
@@ -138,6 +143,8 @@ export class ClusterMember {
       say,
       migration: (placement) => this.#lazyMigration(placement, users),
     });
+    const isHead = members.byId(own.id)?.role === "head";
+    this.records = new RecordDelivery({ ledger, askHead: deps.askHead, isHead, nowMs: bootClockMs, say });
     this.#host = host;
     this.#submitted = submitted;
     this.#rates = new RequestRateTable(peers, bootClockMs);

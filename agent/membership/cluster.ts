@@ -9,7 +9,7 @@ import { Mesh } from "../peers/mesh.ts";
 
 export type ClusterDeps = Pick<
   MemberDeps,
-  "shared" | "readKernelFile" | "criuPaths" | "onJobStart" | "say"
+  "shared" | "askHead" | "readKernelFile" | "criuPaths" | "onJobStart" | "say"
 > & {
   members: Members;
   /** The native program, which is mexecd by another name. */
@@ -70,6 +70,7 @@ export function startCluster(deps: ClusterDeps): Cluster {
       stop.abort();
       mesh.stop();
       await localEnded;
+      await member?.records.close({ leaving });
     },
   };
 }

@@ -5,17 +5,22 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { messageOf } from "../../common/errors.ts";
 import type { OwnIdentity } from "./members.ts";
+import type { JobRequest, JobResponse } from "../../common/job-records.ts";
 import type { Membership } from "../../common/membership.ts";
 import type { BackendLoads, RequestRates } from "../../common/request-rates.ts";
 import { readIdentity } from "../peers/verify.ts";
 
 type Certificates = Pick<OwnIdentity, "certificate" | "authority">;
 
+/** The reply to the `jobRequest` with this number. It has no `body` if the head has failed. */
+export type JobReply = { number: number; body?: JobResponse | undefined };
+
 /** A message from the head. `retire` asks the agent to stop its services once it has no jobs. */
 export type HeadLine =
   | { identity: Certificates }
   | { membership: Membership }
   | { retire: true }
+  | { jobResponse: JobReply }
   | RequestRates;
 
 /** The agent's first message on each connection. `boot` is absent until it has a certificate. */
@@ -27,6 +32,7 @@ export type AgentLine =
   | { log: string }
   | { retired: true }
   | { stays: true }
+  | { jobRequest: { number: number; body: JobRequest } }
   | BackendLoads;
 
 type Listener = {
@@ -34,6 +40,7 @@ type Listener = {
   update: (membership: Membership) => void;
   exchangeRates: (rates: RequestRates) => void;
   retire: () => void;
+  jobResponse: (reply: JobReply) => void;
   say: (line: string) => void;
 };
 
@@ -48,6 +55,7 @@ export function followHead(input: Readable, listener: Listener): void {
       else if ("membership" in message) listener.update(message.membership);
       else if ("requestRates" in message) listener.exchangeRates(message);
       else if ("retire" in message) listener.retire();
+      else if ("jobResponse" in message) listener.jobResponse(message.jobResponse);
     } catch (error) {
       listener.say(`ignored an invalid message from the head: ${messageOf(error)}`);
     }

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { readFileSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { JobRequest, JobResponse } from "../../common/job-records.ts";
 import { runProgram } from "../lib/run-program.ts";
 import type { Cluster } from "./cluster.ts";
 import { quietMs, servicePlanOf, waitForHead } from "./head-absence.ts";
@@ -39,6 +40,9 @@ export class HeadSocket {
   #replaced = new AbortController();
   #unsent: string[] = [];
   #stopped: Promise<void> | undefined;
+  /** The requests that wait for a response, by their numbers. */
+  readonly #requests = new Map<number, (body?: JobResponse) => void>();
+  #lastRequest = 0;
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -69,6 +73,21 @@ export class HeadSocket {
     else send(this.#head, { log: line });
   }
 
+  /** Sends job records or a query to the head. Rejects if there is no response within `limitMs`. */
+  async request(body: JobRequest, limitMs: number): Promise<JobResponse> {
+    if (this.#head === undefined) throw new Error("the head is not running");
+    const number = (this.#lastRequest += 1);
+    const { promise, resolve } = Promise.withResolvers<JobResponse | undefined>();
+    const timer = setTimeout(resolve, limitMs, undefined);
+    this.#requests.set(number, resolve);
+    send(this.#head, { jobRequest: { number, body } });
+    const response = await promise;
+    clearTimeout(timer);
+    this.#requests.delete(number);
+    if (response === undefined) throw new Error("the head did not respond");
+    return response;
+  }
+
   #stop(): Promise<void> {
     return (this.#stopped ??= this.#deps.cluster.stop({ leaving: true }));
   }
@@ -95,6 +114,7 @@ export class HeadSocket {
       update: (membership) => members.update(membership),
       exchangeRates: (rates) => send(socket, { backendLoads: cluster.exchangeRates(rates) }),
       retire: () => void this.#retire(socket),
+      jobResponse: ({ number, body }) => this.#requests.get(number)?.(body),
       say: (line) => this.say(line),
     });
   }
@@ -110,6 +130,7 @@ export class HeadSocket {
   async #outlive(socket: Socket): Promise<void> {
     if (this.#head !== socket) return;
     this.#head = undefined;
+    for (const end of this.#requests.values()) end();
     const deps = {
       idleMs: this.#deps.cluster.idleMs,
       servicePlan: () =>

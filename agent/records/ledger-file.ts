@@ -1,4 +1,3 @@
-import { randomUUID } from "node:crypto";
 import { appendFileSync } from "node:fs";
 import { messageOf } from "../../common/errors.ts";
 import type { JobReport } from "../../common/job-records.ts";
@@ -14,15 +13,13 @@ export type Entry = {
   resume?: unknown;
 };
 
-type Header = { ledger: string; boot: string | undefined };
+type Header = { boot: string | undefined };
 
 /** The file is rewritten when it has this many outdated lines more than current ones. */
 const spareLines = 1000;
 
 /** Keeps the ledger through a restart of the agent, as one line for each change. The file is in RAM, and is valid for one boot. */
 export class LedgerFile {
-  /** The ID of the ledger, which lasts as long as the file. */
-  readonly id: string;
   readonly #path: string;
   readonly #boot = readText("/proc/sys/kernel/random/boot_id");
   readonly #say: (line: string) => void;
@@ -37,7 +34,6 @@ export class LedgerFile {
     const [first, ...rest] = (readText(path) ?? "").split("\n").map(parseJson);
     const header = first as Header | undefined;
     const isCurrent = header !== undefined && header.boot === this.#boot;
-    this.id = isCurrent ? header.ledger : randomUUID();
     if (isCurrent) this.#loaded = rest.filter((entry) => entry !== undefined) as Entry[];
   }
 
@@ -53,7 +49,7 @@ export class LedgerFile {
       if (this.#lines <= 2 * all.size + spareLines)
         appendFileSync(this.#path, linesOf(changed), { mode: 0o600 });
       else {
-        const header: Header = { ledger: this.id, boot: this.#boot };
+        const header: Header = { boot: this.#boot };
         replaceFile(this.#path, linesOf([header, ...all.values()]));
         this.#lines = all.size;
       }

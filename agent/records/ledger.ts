@@ -1,8 +1,10 @@
 import { randomUUID } from "node:crypto";
 import {
+  groupLimit,
   type JobOutcome,
   jobRecordLimits as limits,
   type JobReport,
+  kindOf,
   type RecordedJob,
   shiftTimes,
 } from "../../common/job-records.ts";
@@ -28,11 +30,16 @@ export type JobEnd = { outcome: JobOutcome } & Pick<RecordedJob, "status" | "sig
 /** The changes of attached jobs are saved together after this time. */
 const saveMs = 1000;
 
+/** The most records that stay after their job has ended or left: those that the head lacks, and those that it has. */
+const retained = { unsent: 5000, sent: 500 };
+
 /**
  * Holds the records of the jobs that this machine is responsible for, and of those that have ended here recently. Its methods never
  * throw, and ignore a job that is unknown, has ended or was handed over. A change of a detached job is saved before they return.
  */
 export class JobLedger {
+  /** Is called when the head lacks a change. */
+  onChange: (job: JobReport) => void = () => undefined;
   readonly #deps: LedgerDeps;
   readonly #file: LedgerFile;
   readonly #entries = new Map<string, Entry>();
@@ -45,8 +52,9 @@ export class JobLedger {
     for (const entry of this.#file.load()) this.#entries.set(entry.job.id, entry);
   }
 
-  /** Records a job that is submitted on this machine. It counts as waiting. */
+  /** Records a job that is submitted on this machine. It counts as waiting. A known job keeps its record. */
   open({ id, uid, command, directory, detached }: NewJob): void {
+    if (this.#entries.has(id)) return;
     const job: JobReport = {
       id,
       uid,
@@ -76,7 +84,11 @@ export class JobLedger {
   /** Records what the job has used so far. The greatest values count. */
   use(id: string, usage: JobUsage): void {
     const entry = this.#held(id);
-    if (entry !== undefined) Object.assign(entry.job, greatest(entry.job, usage));
+    if (entry === undefined) return;
+    const used = greatest(entry.job, usage);
+    // The head hears of each doubling, so that a long job causes few writes there.
+    if (magnitude(used) > magnitude(entry.job)) this.#change(entry, used);
+    else Object.assign(entry.job, used);
   }
 
   end(id: string, { reason, ...end }: JobEnd): void {
@@ -129,12 +141,39 @@ export class JobLedger {
       if (isHeld(job) && !keep(job, resume)) this.end(job.id, { outcome: "lost", reason });
   }
 
+  entries(): readonly Readonly<Entry>[] {
+    return [...this.#entries.values()];
+  }
+
+  /** Records whether the head has a report, unless the job has changed since. */
+  setSent(job: JobReport, isSent: boolean): void {
+    const entry = this.#entries.get(job.id);
+    if (entry?.job !== job || entry.isSent === isSent) return;
+    entry.isSent = isSent;
+    this.#saveLater(entry);
+  }
+
   /** Writes the changes that are still unsaved. */
   save(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    this.#file.save([...this.#unsaved], this.#entries);
+    this.#trim();
+    this.#write();
+  }
+
+  #write(): void {
+    if (this.#unsaved.size > 0) this.#file.save([...this.#unsaved], this.#entries);
     this.#unsaved.clear();
+  }
+
+  /** Drops the oldest records of the largest groups, so that one user's loop of brief jobs displaces no others. */
+  #trim(): void {
+    const { sent = [], unsent = [] } = Object.groupBy(
+      this.#entries.values().filter(({ job }) => !isHeld(job)),
+      ({ isSent }) => (isSent ? "sent" : "unsent"),
+    );
+    const dropped = [...excess(sent, retained.sent), ...excess(unsent, retained.unsent)];
+    for (const { job } of dropped) this.#entries.delete(job.id);
   }
 
   #held(id: string): Entry | undefined {
@@ -155,15 +194,37 @@ export class JobLedger {
   }
 
   #put(entry: Entry): void {
+    // The entries stay in the order of their last change.
+    this.#entries.delete(entry.job.id);
     this.#entries.set(entry.job.id, entry);
+    this.#saveLater(entry);
+    if (entry.job.detached) this.#write();
+    this.onChange(entry.job);
+  }
+
+  #saveLater(entry: Entry): void {
     this.#unsaved.add(entry);
-    if (entry.job.detached) this.save();
-    else this.#timer ??= setTimeout(() => this.save(), saveMs).unref();
+    this.#timer ??= setTimeout(() => this.save(), saveMs).unref();
   }
 }
 
-function isHeld({ state, handedTo }: JobReport): boolean {
+/** Returns true if this machine is responsible for the job. */
+export function isHeld({ state, handedTo }: JobReport): boolean {
   return state !== "ended" && handedTo === undefined;
+}
+
+function excess(entries: readonly Entry[], total: number): Entry[] {
+  if (entries.length <= total) return [];
+  const groups = [...Map.groupBy(entries, ({ job }) => `${job.uid} ${kindOf(job)}`).values()];
+  const limit = groupLimit(
+    groups.map(({ length }) => length),
+    total,
+  );
+  return groups.flatMap((group) => group.slice(0, Math.max(0, group.length - limit)));
+}
+
+function magnitude({ cpuSeconds = 0, peakMemoryBytes = 0 }: JobUsage): number {
+  return Math.floor(Math.log2(1 + cpuSeconds / 10)) + Math.floor(Math.log2(1 + peakMemoryBytes / 2 ** 24));
 }
 
 function greatest(job: RecordedJob, { cpuSeconds = 0, peakMemoryBytes = 0 }: JobUsage): JobUsage {

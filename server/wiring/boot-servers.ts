@@ -60,6 +60,7 @@ export function httpComponent(core: Core, dhcp: DhcpServer | undefined, log: Log
       refusals,
       registry,
       nodeReports,
+      jobRecords: core.jobRecords,
       heartbeats,
       clock,
       log,

@@ -126,7 +126,7 @@ export function compose(config: Config, database: Database, options: ComposeOpti
   });
 
   // These distribute work over the running nodes.
-  const { slurm, registry, runningNodes, frontend } = createWorkload({
+  const { slurm, registry, runningNodes, frontend, jobRecords } = createWorkload({
     config,
     database,
     nodeTables,
@@ -251,6 +251,7 @@ export function compose(config: Config, database: Database, options: ComposeOpti
     registry,
     runningNodes,
     frontend,
+    jobRecords,
     acceptTls: headTls(registry),
 
     serialReports,

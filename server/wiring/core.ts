@@ -96,6 +96,7 @@ async function loadStoredState(core: CoreObjects): Promise<void> {
 async function close(core: CoreObjects): Promise<void> {
   await core.power.stop();
   await core.incidents.flush();
+  await core.jobRecords.flush();
   await core.tracker.flush();
   await core.credentials.stop();
   await core.smallInitrds.stop();

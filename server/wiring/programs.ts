@@ -67,7 +67,9 @@ export function agentComponents(
     nodeFiles,
     frontend,
     exportHolders,
-  }: Pick<Core, "config" | "exportHolders" | "registry" | "nodeFiles" | "frontend">,
+    jobRecords,
+    pair,
+  }: Pick<Core, "config" | "exportHolders" | "registry" | "nodeFiles" | "frontend" | "jobRecords" | "pair">,
   searchPath: string,
   log: Log,
 ): { formerAgent: Component; component?: Component; isOutdated: () => boolean } {
@@ -82,6 +84,7 @@ export function agentComponents(
     registry,
     programs: nodeFiles.programs,
     loadLink: frontend.loadLink,
+    answerJobRequest: (request) => jobRecords.answerHead(pair?.membership().self.name ?? "", request),
     name: headName(config),
     endsWithHead: config.isMember === true,
     searchPath,

@@ -1,6 +1,7 @@
 // The standby runs an agent too, so that mexec and the other job commands work there. The active head certifies it.
 import express from "express";
 import { ownArchitecture } from "../../common/architecture.ts";
+import { jobRecordLimits } from "../../common/job-records.ts";
 import type { Config } from "../state/config/config.ts";
 import { HeadAgent, type HeadAgentDeps } from "../workload/local-agent/head-agent.ts";
 import { jsonRequest, readResult } from "../standby/channel.ts";
@@ -17,7 +18,7 @@ import type { Core } from "./core.ts";
 
 const retryMs = 1000;
 
-/** Gives the standby's agent its certificate and the member list. `activeCore` throws unless this head is active. */
+/** Gives the standby's agent its certificate and the member list, and takes its job records. `activeCore` throws unless this head is active. */
 export function serveStandbyAgent({ channel }: MemberMachine, activeCore: () => Core): void {
   const registry = (): Registry => {
     const { config, registry: own } = activeCore();
@@ -32,6 +33,11 @@ export function serveStandbyAgent({ channel }: MemberMachine, activeCore: () => 
   });
   channel.heads.post("/agent/certificate", express.json(), async ({ body }, response) => {
     response.json(await registry().certifyStandby({ ...body, nowMs: clock.nowMs() }));
+  });
+  const limit = 2 * jobRecordLimits.requestBytes;
+  channel.heads.post("/agent/job-records", express.json({ limit }), async ({ body }, response) => {
+    const { name, request } = body as { name: string; request: unknown };
+    response.json(await activeCore().jobRecords.answerHead(name, request));
   });
 }
 
@@ -64,7 +70,12 @@ export function standbyAgentComponent({ config, machine, searchPath, log }: Deps
     const { address, name } = machine.membership().self;
     // Nodes mount the active head's directories, so the standby's own are not shared.
     const deps = { config: { ...config, address }, exports: [], name, registry, searchPath, clock, log };
-    agent = new HeadAgent({ ...deps, programs: async () => programs, endsWithHead: true });
+    agent = new HeadAgent({
+      ...deps,
+      answerJobRequest: (request) => call("/agent/job-records", { name, request }),
+      programs: async () => programs,
+      endsWithHead: true,
+    });
     await agent.start();
   };
   return {

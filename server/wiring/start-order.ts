@@ -18,6 +18,7 @@ import type { InterfaceMonitor } from "../state/host/interface-monitor.ts";
 import { secondNicsComponent } from "../state/host/second-nics.ts";
 import { FailedBuildStore } from "../state/store/failed-builds.ts";
 import { prohibitRealNodes } from "../testbed/isolation/routes.ts";
+import { jobRecordsComponent } from "../workload/jobs/records.ts";
 import { dhcpComponent, httpComponent, tftpComponent } from "./boot-servers.ts";
 import type { Core } from "./core.ts";
 import type { HeadOptions } from "./head-options.ts";
@@ -88,6 +89,7 @@ export function startOrder(
     atStart("silence", () => tracker.start(isTakeover ? reconnectMs : undefined)),
 
     // No boot waits for the remaining components.
+    jobRecordsComponent(core.jobRecords, log),
     management.servers,
     hardwareWork(core, servers),
     ntp.finish,

@@ -3,6 +3,9 @@ import { headName } from "../state/config/head-name.ts";
 import { bootsLocally } from "../state/model/settings/local-boot.ts";
 import { Frontend } from "../workload/balancer/frontend.ts";
 import { otherHead } from "../standby/membership.ts";
+import { monotonicClock, systemClock } from "../base/lib/clock.ts";
+import { JobRecordStore } from "../state/store/job-record-store.ts";
+import { JobRecords } from "../workload/jobs/records.ts";
 import type { Log } from "../base/lib/log.ts";
 import { SlurmCluster } from "../workload/slurm/cluster.ts";
 import { SlurmStore } from "../state/store/slurm-store.ts";
@@ -31,7 +34,7 @@ type Deps = Pick<
 /** Creates the objects that distribute work over the running nodes. They refer to one another, so none can create the others. */
 export function createWorkload(
   deps: Deps,
-): Pick<UseCaseDeps, "slurm" | "registry" | "runningNodes" | "frontend"> {
+): Pick<UseCaseDeps, "slurm" | "registry" | "runningNodes" | "frontend" | "jobRecords"> {
   const { config, database, nodeTables, directory, tracker, credentials, jobRules, nodeChecks } = deps;
   const { unsupportedAgents, labDriver, pair, searchPath, log } = deps;
   const name = headName(config);
@@ -74,5 +77,13 @@ export function createWorkload(
     searchPath,
     log,
   });
-  return { slurm, registry, runningNodes, frontend };
+  const store = new JobRecordStore(database);
+  const jobRecords = new JobRecords({
+    store,
+    directory,
+    tracker,
+    clock: systemClock,
+    monotonic: monotonicClock,
+  });
+  return { slurm, registry, runningNodes, frontend, jobRecords };
 }

@@ -143,7 +143,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "agent/peers": agent("session/retry.ts"),
   "agent/placement": [],
   "agent/gossip": agent("probes"),
-  "agent/records": agent("local", "peers"),
+  "agent/records": agent("jobs/run-request.ts", "local", "peers"),
   "agent/jobs": agent("gossip/clock.ts", "local", "peers", "placement", "records", "shared"),
   "agent/shared": agent("probes", "peers"),
   "agent/migration": agent("jobs", "local", "peers", "placement", "records"),

@@ -127,8 +127,9 @@ static bool read_all(int file, void *bytes, size_t length) {
   return true;
 }
 
-/* Prints the response until it is complete. Returns the exit status. */
-static int print_answer(int file) {
+/* Prints the response until it is complete. Returns the exit status, or -1 if the connection ends before that. The agent may send a
+ * request with which another agent can continue. Its frame is stored in `again`. */
+static int print_answer(int file, struct buffer *again) {
   for (;;) {
     uint8_t header[HEADER_BYTES];
     if (!read_all(file, header, sizeof header)) break;
@@ -138,6 +139,10 @@ static int print_answer(int file) {
     payload[length] = '\0';
     if (header[4] == FRAME_TEXT && !write_all(STDOUT_FILENO, payload, length)) return errno == EPIPE ? 0 : STATUS_FAILED;
     if (header[4] == FRAME_NOTE) write_all(STDERR_FILENO, payload, length);
+    if (header[4] == FRAME_REQUEST) {
+      buffer_take(again, again->length);
+      add_frame(again, FRAME_REQUEST, payload, length);
+    }
     if (header[4] == FRAME_DONE) return length > 0 ? payload[0] : 0;
     if (header[4] == FRAME_ERROR) {
       fprintf(stderr, "%s\n", (char *)payload);
@@ -145,22 +150,43 @@ static int print_answer(int file) {
     }
     free(payload);
   }
-  fputs("the local agent closed the connection before responding\n", stderr);
-  return STATUS_FAILED;
+  return -1;
+}
+
+static int exchange(int file, const struct buffer *out, struct buffer *again) {
+  /* A write error is ignored here: print_answer then reports the agent's error message or the closed connection. */
+  for (size_t at = 0; at < out->length;) {
+    const ssize_t sent = send(file, buffer_bytes(out) + at, out->length - at, MSG_NOSIGNAL);
+    if (sent < 0 && errno != EINTR) break;
+    if (sent > 0) at += (size_t)sent;
+  }
+  const int status = print_answer(file, again);
+  close(file);
+  return status;
+}
+
+/* Waits up to ten minutes for a restarted agent. Returns the socket, or -1. */
+static int reconnect_agent(void) {
+  int file = -1;
+  for (int tries = 0; file < 0 && tries < 10 * 60 * 4; tries++) {
+    poll(NULL, 0, 250);
+    file = connect_agent();
+  }
+  return file;
 }
 
 int ask_agent(const struct buffer *request) {
-  struct buffer out = {0};
-  const int file = connect_agent();
+  struct buffer out = {0}, again = {0};
+  int file = connect_agent();
   if (file < 0) {
     fprintf(stderr, "no agent is running on this machine: %s\ntry: systemctl status provision-agent (on a node), provision status (on the head)\n", strerror(errno));
     return STATUS_FAILED;
   }
   add_frame(&out, FRAME_REQUEST, buffer_bytes(request), request->length);
-  /* A write error is ignored here: print_answer then reports the agent's error message or the closed connection. */
-  write_all(file, buffer_bytes(&out), out.length);
+  int status = exchange(file, &out, &again);
+  while (status < 0 && again.length > 0 && (file = reconnect_agent()) >= 0) status = exchange(file, &again, &again);
   free(out.data);
-  const int status = print_answer(file);
-  close(file);
-  return status;
+  free(again.data);
+  if (status < 0) fputs("the local agent closed the connection before responding\n", stderr);
+  return status < 0 ? STATUS_FAILED : status;
 }

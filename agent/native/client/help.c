@@ -99,6 +99,8 @@ const char mexec_help[] =
 
 const char mps_help[] =
     "Usage: mps [-a] [-n NODES] [--json]\n"
+    "       mps --ended [-a] [--json] [JOB...]\n"
+    "       mps --wait [--json] [JOB...]\n"
     "\n"
     "Lists cluster jobs with their node, user, elapsed time, CPU time and memory use. For migratable jobs,\n"
     "it also shows how often each has moved, and why it cannot move. Jobs on their home node, mpmake builds\n"
@@ -106,15 +108,22 @@ const char mps_help[] =
     "\n"
     "  -a, --all           list the jobs of all users; only root sees the arguments of other users' commands\n"
     "  -n, --nodes NODES   list only jobs on these nodes: n003, n[001-004], n[1-9/2], @GROUP, 'all,!n005', '@A&@B'\n"
+    "  -e, --ended         list the records of jobs that have ended, the latest last\n"
+    "  -w, --wait          wait until the jobs have ended, and name those that have failed; without JOB, wait\n"
+    "                      for all of your jobs that wait or run now. Ctrl-C ends only the wait\n"
     "      --json          print a JSON array of objects with the fields id, node, home, uid, user, command,\n"
     "                      startedAtMs, state, cpuSeconds and memoryBytes; migratable jobs also have moves and,\n"
-    "                      if they cannot move, cannotMove\n"
+    "                      if they cannot move, cannotMove. With --ended or --wait, the fields are id, uid, user,\n"
+    "                      command, directory, home, nodes, state, submittedAtMs, cpuSeconds, peakMemoryBytes\n"
+    "                      and, where they apply, startedAtMs, endedAtMs, outcome, status, signal and reason\n"
     "  -h, --help          print this help\n"
     "\n"
     "On a terminal, long commands are shortened and columns may be left out; mps | cat shows everything.\n"
     "Nodes that do not respond within 10 seconds are listed on standard error.\n"
     "\n"
-    "Exit status: 0 success, 2 usage error, 255 failure.\n";
+    "Exit status: 0 success, 1 a JOB of --ended is unknown or has not ended, 2 usage error, 255 failure.\n"
+    "With --wait and one job, it is the job's: 128 plus the number of a signal, 124 after its --timeout, and\n"
+    "255 if it was lost. With several jobs, it is 0 if all have succeeded, and 1 otherwise.\n";
 
 const char mkill_help[] =
     "Usage: mkill [-s SIGNAL | -SIGNAL] JOB...\n"

@@ -14,7 +14,7 @@
 
 enum frame {
   /* From the client to the agent. The agent forwards every frame except FRAME_REQUEST to the job. */
-  FRAME_REQUEST = 1,  /* JSON */
+  FRAME_REQUEST = 1,  /* JSON. From the agent, it is the request to send if the connection ends before the response. */
   FRAME_PROCESS = 2,  /* struct process, below */
   FRAME_STDIN = 3,    /* bytes */
   FRAME_STDIN_END = 4,

@@ -14,6 +14,7 @@ import { featureRoutes } from "./routes/features.ts";
 import { groupRoutes } from "./routes/groups.ts";
 import { headRoutes } from "./routes/head.ts";
 import { pairRoutes } from "./routes/heads.ts";
+import { jobRoutes } from "./routes/jobs.ts";
 import { logRoutes } from "./routes/logs.ts";
 import { nodeRoutes } from "./routes/nodes.ts";
 import { powerRoutes } from "./routes/power.ts";
@@ -46,6 +47,7 @@ export const routes = {
   ...featureRoutes,
   ...powerRoutes,
   ...bootRoutes,
+  ...jobRoutes,
   ...logRoutes,
   ...tokenRoutes,
   ...dashboardRoutes,

@@ -20,12 +20,12 @@ const publicFields = namesIn(`
 /** The site chooses the keys of these maps, so a key proves nothing. */
 const siteMaps = namesIn("variables options dhcpOptions registries");
 
-/** Tables, columns and rows of `settings` that hold what nodes have reported or the head has done. Every viewer can read them. */
+/** Tables, columns and rows of `settings` that hold what nodes have reported or the head has done. They have no secret of the head. */
 const publicRecords = namesIn(`
   boots boot_events discovered incidents actions node_ports node_groups node_states node_hardware node_storage node_addresses
   node_exchanges node_recovery node_initrds node_nics expected_hardware job_rules wipe_orders kysely_migration kysely_migration_lock
   history.user history.command history.summary history.lines settings.problem settings.rollout settings.rotation settings.writes
-  settings.export-holders settings.slurm-holds settings.removed-machine settings.removed-reports
+  settings.export-holders settings.slurm-holds settings.removed-machine settings.removed-reports job_records job_record_nodes
 `);
 
 /** Matches the keys whose values are secret whatever they look like. */

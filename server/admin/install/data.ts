@@ -26,7 +26,7 @@ import { initializedMarker, readConfigText } from "../../state/config/load.ts";
 import { AppError, orUndefined } from "../../base/lib/errors.ts";
 import { parseConfigYaml } from "../../state/config/syntax.ts";
 import { isImageName } from "../../state/model/image-reference.ts";
-import { runtimeFiles, stateFileAt } from "../../state/store/head-files.ts";
+import { ledgerFiles, runtimeFiles, stateFileAt } from "../../state/store/head-files.ts";
 import { type SystemRoot } from "./system-root.ts";
 
 // Finds the data that Provision has created. The configured directories can be shared with other programs.
@@ -160,7 +160,8 @@ function surveyRuntime(socket: string, spared: readonly string[]): Survey[] {
   const sockets = [socket, ...runtimeFiles.sockets.map(beside)].filter((path) =>
     orUndefined(() => lstatSync(path))?.isSocket(),
   );
-  const trees = [...sockets, ...runtimeFiles.links.map(beside).filter(isProgramsLink)];
+  const files = ledgerFiles({ socket }).filter((path) => orUndefined(() => lstatSync(path))?.isFile());
+  const trees = [...sockets, ...files, ...runtimeFiles.links.map(beside).filter(isProgramsLink)];
   return [
     { trees, directories: [], foreign: [] },
     surveySubdirectory(slurmRuntimeArea(beside("slurm")), spared),

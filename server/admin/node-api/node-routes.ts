@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { json, Router, type Request, type Response } from "express";
 import { type PhaseReport, rebootHeader } from "../../../common/contract.ts";
 import { heartbeatsHeader } from "../../../common/heartbeat.ts";
+import { jobRecordLimits } from "../../../common/job-records.ts";
 import { membersHeader } from "../../../common/membership.ts";
 import { taskHeader } from "../../../common/tasks.ts";
 import { updatesHeader } from "../../../common/updates.ts";
@@ -17,6 +18,7 @@ import type { ClusterNode } from "../../state/model/node.ts";
 import type { Identities } from "../../nodes/tpm/identities.ts";
 import type { RefusalLog } from "../../netboot/tracker/refusal-log.ts";
 import type { Registry } from "../../nodes/trust/registry.ts";
+import type { JobRecords } from "../../workload/jobs/records.ts";
 import type { NodeReportUseCases } from "../use-cases/node-reports.ts";
 import { sendBytes } from "../../netboot/http/boot/boot-response.ts";
 import { memoryFile } from "../../netboot/http/boot/open-file.ts";
@@ -27,6 +29,7 @@ import {
   certificateRequestSchema,
   credentialRequestSchema,
   incidentBatchSchema,
+  jobRequestSchema,
   nextBootRequestSchema,
   nodeReportSchema,
   overlayRequestSchema,
@@ -50,6 +53,7 @@ export type NodeRouteDeps = {
   refusals: RefusalLog;
   registry: Registry;
   nodeReports: NodeReportUseCases;
+  jobRecords: Pick<JobRecords, "answer">;
   heartbeats: Pick<HeartbeatServer, "offerFor">;
   clock: Clock;
   log: Log;
@@ -58,7 +62,7 @@ export type NodeRouteDeps = {
 /** Returns the routes on which nodes report to the head (common/contract.ts). Every handler authenticates its request first. */
 export function nodeRoutes(deps: NodeRouteDeps): Router {
   const router = Router({ caseSensitive: true });
-  const post = (path: string, handle: Handler, limit = "256kb"): void => {
+  const post = (path: string, handle: Handler, limit: string | number = "256kb"): void => {
     router.post(path, json({ limit }), (request, response) => handle(deps, request, response));
   };
   post("/node/:id/phase", recordPhase);
@@ -67,6 +71,7 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
   post("/node/:id/credential", exchangeToken);
   post("/node/:id/report", recordReport);
   post("/node/:id/incidents", recordIncidents);
+  post("/node/:id/job-records", exchangeJobRecords, jobRecordLimits.requestBytes);
   post("/node/:id/task", sendTask);
   post("/node/:id/task-result", recordTaskResult);
   post("/node/:id/next-boot", sendNextBoot);
@@ -141,6 +146,11 @@ async function recordIncidents(deps: NodeRouteDeps, request: Request, response: 
   const { node } = authenticateAgent(deps, request);
   const isStored = await deps.nodeReports.incidents(node, checked(incidentBatchSchema, request.body));
   response.status(isStored ? 204 : 429).end();
+}
+
+async function exchangeJobRecords(deps: NodeRouteDeps, request: Request, response: Response): Promise<void> {
+  const { node } = authenticateAgent(deps, request);
+  response.json(await deps.jobRecords.answer(node, checked(jobRequestSchema, request.body)));
 }
 
 function sendTask(deps: NodeRouteDeps, request: Request, response: Response): void {

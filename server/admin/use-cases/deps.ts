@@ -6,6 +6,7 @@ import type { NodeInitrds } from "../../netboot/boot/node-initrds.ts";
 import type { RackCaches } from "../../netboot/caches/rack-caches.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { Frontend } from "../../workload/balancer/frontend.ts";
+import type { JobRecords } from "../../workload/jobs/records.ts";
 import type { Pair } from "../../standby/pair.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
 import type { ListenerStatus, ComponentStatus } from "../../state/model/responses/head.ts";
@@ -110,6 +111,7 @@ type OtherDeps = {
   registry: Registry;
   runningNodes: RunningNodeWatch;
   frontend: Frontend;
+  jobRecords: JobRecords;
   /** Returns the loader of a node, or the one for unknown machines. */
   loaderFor: (node: ClusterNode | undefined) => LoaderKind;
   /**

@@ -109,6 +109,7 @@ export function createUseCases(deps: UseCaseDeps) {
     problems,
     rack: new RackUseCases(deps, problems),
     runningJobs: { on: (name: string) => listRunningJobs(deps, name) },
+    jobRecords: deps.jobRecords,
     logins: new LoginUseCases(status, tokens),
     render: {
       node: (name: string, wanted?: ImageArchitecture, file?: string) => renderNode(deps, name, wanted, file),

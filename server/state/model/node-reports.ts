@@ -1,6 +1,14 @@
 import { architectures } from "../../../common/architecture.ts";
 import type { Heartbeat } from "../../../common/heartbeat.ts";
 import { type IncidentBatch, incidentLimits } from "../../../common/incidents.ts";
+import {
+  jobKinds,
+  jobOutcomes,
+  jobRecordLimits,
+  type JobReport,
+  type JobRequest,
+  jobStates,
+} from "../../../common/job-records.ts";
 import type { CertificateRequest } from "../../../common/membership.ts";
 import type { NextBootRequest } from "../../../common/next-boot.ts";
 import { waitTextLimit } from "../../../common/readiness.ts";
@@ -334,6 +342,51 @@ export const incidentBatchSchema: z.ZodType<IncidentBatch> = z.object({
       }),
     )
     .max(incidentLimits.count),
+});
+
+const jobTime = z
+  .number()
+  .min(-(2 ** 42))
+  .max(0);
+
+const jobReport: z.ZodType<JobReport> = z.object({
+  id: word,
+  uid: count,
+  user: word,
+  command: z.array(z.string()).refine((words) => words.join(" ").length <= jobRecordLimits.command + 1),
+  directory: z.string().max(jobRecordLimits.directory),
+  home: word,
+  nodes: z.array(z.string().max(64)).max(jobRecordLimits.nodes),
+  state: z.enum(jobStates),
+  submittedAtMs: jobTime,
+  startedAtMs: jobTime.optional(),
+  endedAtMs: jobTime.optional(),
+  cpuSeconds: size,
+  peakMemoryBytes: size,
+  outcome: z.enum(jobOutcomes).optional(),
+  status: count.max(255).optional(),
+  signal: count.max(127).optional(),
+  reason: z.string().max(jobRecordLimits.reason).optional(),
+  key: z.uuid(),
+  handovers: count.max(2 ** 32),
+  handedTo: word.optional(),
+  detached: z.boolean(),
+});
+
+export const jobRequestSchema: z.ZodType<JobRequest> = z.object({
+  // A malformed report is left out, because it would otherwise block the sender's other reports.
+  jobs: z
+    .array(z.unknown())
+    .max(jobRecordLimits.batch)
+    .transform((jobs) => jobs.flatMap((job) => jobReport.safeParse(job).data ?? []))
+    .optional(),
+  held: z.array(word).max(jobRecordLimits.keys).optional(),
+  query: z
+    .union([
+      z.object({ uid: count, ids: z.array(word).max(jobRecordLimits.keys) }),
+      z.object({ uid: count, kind: z.enum(jobKinds), all: z.boolean() }),
+    ])
+    .optional(),
 });
 
 export const taskRequestSchema: z.ZodType<TaskRequest> = z.object({

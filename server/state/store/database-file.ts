@@ -27,6 +27,8 @@ export const displayedTables: readonly string[] = [
   "history_contents",
   "contents",
   "actions",
+  "job_records",
+  "job_record_nodes",
 ];
 
 /** @throws AppError if the database is missing or empty and may not be created. Changes nothing. */

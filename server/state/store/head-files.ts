@@ -244,7 +244,7 @@ export const stateFiles: readonly StateFile[] = [
   { directory: "loaders", name: /^grubhttp(?:x64|aa64)\.efi$/, role: "generated", isCommonName: true },
 ];
 
-/** The files beside the API's socket. All are generated at each start. */
+/** The files beside the API's socket. None is needed after a reboot. */
 export const runtimeFiles = {
   sockets: ["agent.sock", "agent.ctl"],
   links: ["native"],
@@ -269,6 +269,11 @@ export const slurmRuntimeFiles: readonly OwnName[] = [
  */
 export function programsLink({ socket }: Pick<HeadPaths, "socket">): string {
   return resolve(dirname(socket), runtimeFiles.links[0]);
+}
+
+/** Returns the file with the job records of the head's agent, and its draft. They belong to one boot of one machine. */
+export function ledgerFiles({ socket }: Pick<HeadPaths, "socket">): string[] {
+  return ["", ".new"].map((suffix) => resolve(dirname(socket), `agent.sock.records${suffix}`));
 }
 
 /** The names beside the configuration file that the head reads. All are needed. */

@@ -1,4 +1,5 @@
 import type { Generated } from "kysely";
+import type { JobKind } from "../../../common/job-records.ts";
 
 /** The database's tables, without those that features declare in `NodeTables`. Times are milliseconds since 1970; JSON columns hold text. */
 export type Tables = {
@@ -98,6 +99,20 @@ export type Tables = {
     batch: string | null;
     next_boot: number | null;
   };
+  /** `value` is a RecordedJob as JSON. A changed record gets a new `sequence`. */
+  job_records: {
+    sequence: number;
+    key: string;
+    id: string;
+    uid: number;
+    user: string;
+    kind: JobKind;
+    rank: number;
+    holder: string;
+    value: string;
+  };
+  /** The home node of each job, and those on which it has run. */
+  job_record_nodes: { sequence: number; node_id: number };
   history: {
     number: number;
     bytes: number;

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { connect, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import type { AgentLine, HeadLine, Hello } from "../../../agent/membership/head-role.ts";
+import type { JobRequest, JobResponse } from "../../../common/job-records.ts";
 import type { CertificateResponse } from "../../../common/membership.ts";
 import { parseJson } from "../../../common/parse-json.ts";
 import { authoritiesVersion } from "../../../common/secrets.ts";
@@ -20,6 +21,7 @@ export type LinkDeps = {
   name: string;
   /** Only the active head has a front end. */
   loadLink?: LoadLink;
+  answerJobRequest: (request: JobRequest) => Promise<JobResponse>;
   clock: Clock;
   log: Log;
 };
@@ -109,6 +111,13 @@ export class AgentLink {
     else if ("log" in message) log.info({ part: "agent" }, message.log);
     else if ("retired" in message) this.#retired.resolve(true);
     else if ("stays" in message) this.#stays.resolve(true);
+    else if ("jobRequest" in message) void this.#answer(message.jobRequest.number, message.jobRequest.body);
+  }
+
+  /** After a failure, the agent logs it and repeats the request. */
+  async #answer(number: number, request: JobRequest): Promise<void> {
+    const body = await this.#deps.answerJobRequest(request).catch(() => undefined);
+    this.#send({ jobResponse: { number, body } });
   }
 
   async #serve(): Promise<void> {

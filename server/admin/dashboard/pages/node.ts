@@ -1,3 +1,4 @@
+import { resultText, withoutPrivateFields } from "../../../../common/job-records.ts";
 import { formatClockDuration } from "../../../../common/time.ts";
 import { clipped } from "../../../base/lib/limits.ts";
 import { parseMac } from "../../../base/lib/mac.ts";
@@ -17,6 +18,7 @@ import { nodeLog } from "./node-log.ts";
 import type { Page, PageRequest, PageView } from "./page.ts";
 
 const maxRows = 100;
+const endedRows = 20;
 
 const powerStates = new SlowValues<PowerResult | undefined>(15_000);
 const runningJobs = new SlowValues<RunningJobs>(4000);
@@ -75,6 +77,7 @@ async function nodeView(why: WhyResponse, request: PageRequest): Promise<PageVie
     })),
     rootLines: node.storage?.root === undefined ? [] : rootLines(node.storage.root),
     jobs: await jobsView(node, useCases, nowMs),
+    endedJobs: await endedJobs(name, request),
     events: eventRows(events, 1000),
     log: await nodeLog(name, request),
     settings: queries.originsOf(name).values.map(settingRow),
@@ -124,6 +127,20 @@ async function jobsView(
       cpu: formatClockDuration(cpuSeconds),
     })),
   };
+}
+
+async function endedJobs(range: string, { useCases, caller }: PageRequest): Promise<object[]> {
+  const jobs = await useCases.jobRecords.list(caller, { range, ended: true, limit: endedRows });
+  return jobs.map((job) => ({
+    id: job.id,
+    user: job.user,
+    program: clipped(withoutPrivateFields(job).command.join(" "), 80),
+    endedAtMs: job.endedAtMs,
+    cpu: formatClockDuration(job.cpuSeconds),
+    peakMemoryBytes: job.peakMemoryBytes,
+    result: resultText(job),
+    tone: job.status === 0 ? "up" : "failed",
+  }));
 }
 
 function settingRow({ place, text, from }: OriginResponse): object {

@@ -12,6 +12,7 @@ import {
   isCopied,
   type Omission,
   pathsOf,
+  ledgerFiles,
   programsLink,
   siteFileNames,
   type SitePlaces,
@@ -55,7 +56,7 @@ async function collect(paths: HeadPaths, places: SitePlaces): Promise<HeadFiles>
   const bulk = bulkDirectories(paths);
   const deadline = AbortSignal.timeout(limits.backupSeconds * 1000);
   // A restore writes the marker of an initialized head itself, and the head creates the link at each start.
-  const ignored = [`${file}.initialized`, programsLink(paths)];
+  const ignored = [`${file}.initialized`, programsLink(paths), ...ledgerFiles(paths)];
   const walk = new Walk([stateDirectory, ...bulk.map(({ path }) => path)], ignored, deadline);
   walk.omitted.push(...bulk, ...systemFiles(paths));
 

@@ -37,6 +37,7 @@ import * as omittedArguments from "./0028-omitted-arguments.ts";
 import { contentsByDigest } from "./0029-contents.ts";
 import * as factsAsFields from "./0030-facts-as-fields.ts";
 import { withoutPlainBoot } from "./0031-plain-boot-setting.ts";
+import * as jobRecords from "./0032-job-records.ts";
 
 function migrationsOf(stateDirectory: string, isHistoryIntact = true): Record<string, Migration> {
   return {
@@ -71,6 +72,7 @@ function migrationsOf(stateDirectory: string, isHistoryIntact = true): Record<st
     "0029-contents": contentsByDigest(isHistoryIntact),
     "0030-facts-as-fields": factsAsFields,
     "0031-plain-boot-setting": withoutPlainBoot(isHistoryIntact),
+    "0032-job-records": jobRecords,
   };
 }
 
