@@ -13,6 +13,7 @@ import { parseRelayPort, type Uuid } from "../../../../server/state/model/machin
 import { writeImageVersions } from "../../../support/images/image-versions.ts";
 import { programBytes } from "../../nodes/boot-once/scene.ts";
 import { claimDigest } from "../../../../common/claim-digest.ts";
+import { jobReport } from "../../../support/jobs/job-report.ts";
 import { serveApi } from "./api-fixture.ts";
 
 const versions = ["20260101-aaaaaaaa", "20260102-bbbbbbbb", "20260103-cccccccc", "20260104-dddddddd"];
@@ -167,6 +168,8 @@ test("the real responses of the routes for the inventory, images, jobs and boots
   assert.equal((await call("GET /api/v1/origins")).items.length, 2);
   assert.ok((await call("GET /api/v1/groups")).items.some(({ settings }) => settings !== undefined));
   assert.equal((await call("GET /api/v1/job-rules")).items[0]?.drained?.by, "anna");
+  await core.jobRecords.answerHead("", { jobs: [jobReport()] });
+  assert.equal((await call("GET /api/v1/jobs", { range: "n1", ended: true })).items[0]?.status, 3);
   assert.equal((await call("GET /api/v1/leases")).items[0]?.node, "n1");
   assert.equal((await call("GET /api/v1/discovered")).items[0]?.mac, unknownMac);
   assert.equal((await call("GET /api/v1/images")).items.length, 3);

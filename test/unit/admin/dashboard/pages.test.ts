@@ -10,6 +10,7 @@ import { templateDirectory } from "../../../../server/paths.ts";
 import { LoadHistory } from "../../../../server/admin/use-cases/load-history.ts";
 import { lineChart, scaleTop } from "../../../../server/admin/dashboard/charts.ts";
 import { nextNames } from "../../../../server/admin/dashboard/pages/discovered.ts";
+import { jobReport } from "../../../support/jobs/job-report.ts";
 import { serveDashboard } from "./dashboard-fixture.ts";
 
 const load = {
@@ -108,6 +109,17 @@ test("an incident appears as text in a node's diagnosis, in its events and in th
     assert.equal(shown?.length, 2, `${path}: ${text}`);
     assert.ok(!text.includes("<x-evil") && !text.includes("\u001B"), path);
   }
+});
+
+test("a node's page lists its ended jobs as text, without their arguments", async (t) => {
+  const { core, logIn } = await serveDashboard(t);
+  await core.jobRecords.answer(nodeOf(core, "n1"), {
+    jobs: [jobReport({ command: ["<x-evil>\u001B", "hunter2"] })],
+  });
+  const { text } = await (await logIn("viewer")).get("/nodes/n1");
+  assert.match(text, /n1:1<\/th><td>ada<\/td><td class="mono">&lt;x-evil&gt;.*status 3/);
+  for (const unwanted of ["<x-evil", "\u001B", "hunter2", "/home/ada"])
+    assert.ok(!text.includes(unwanted), unwanted);
 });
 
 test("no template turns off escaping or has inline code", () => {
