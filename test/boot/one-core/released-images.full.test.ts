@@ -48,17 +48,14 @@ test(
   },
 );
 
-test("an image that is derived from it rebuilds the old initrd, and boots", timeLimit(2400), async () => {
+test("an image that is derived from it boots with a new initrd", timeLimit(2400), async () => {
   writeFiles(join(place, "derived"), {
     "image.yaml": "from: debian-13\ndracut: { drivers: [dummy] }\nkernelArguments: [rd.driver.pre=dummy]\n",
   });
   await execa(command, ["build-image", "derived", "--definition", join(place, "derived"), ...store]);
   expectSuccess(await provision("set-node", "n001", "--image", "derived"), ["set-node"]);
   expectSuccess(await provision("reboot", "n001"), ["reboot"]);
-  assert.equal(
-    await on("n001", "ls /boot | xargs; ls -d /sys/module/dummy"),
-    "initrd.img vmlinuz\n/sys/module/dummy",
-  );
+  assert.equal(await on("n001", "ls -d /sys/module/dummy"), "/sys/module/dummy");
 });
 
 test("its busybox boots with a TPM, at the enrollment and after it", timeLimit(1200), async () => {
