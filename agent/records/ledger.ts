@@ -137,7 +137,7 @@ export class JobLedger {
   /** Passes each job that the previous agent has left to `keep`. A job is lost unless that returns true or ends it. */
   recover(keep: (job: Readonly<JobReport>, resume: unknown) => boolean): void {
     const reason = `the agent on ${this.#deps.node()} was restarted`;
-    for (const { job, resume } of [...this.#entries.values()])
+    for (const { job, resume } of this.entries())
       if (isHeld(job) && !keep(job, resume)) this.end(job.id, { outcome: "lost", reason });
   }
 

@@ -26,6 +26,7 @@ import type { ClusterFile } from "../support/cluster/cluster-driver.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
 import { createRack, type Rack } from "../support/network/netns.ts";
 import { scaled, timeLimit } from "../support/general/time-limit.ts";
+import { jobReport } from "../support/jobs/job-report.ts";
 import { startWaitingWork } from "../support/jobs/waiting-work.ts";
 import { bootWithCurl, type CurlBoot } from "../support/netboot/node-requests.ts";
 
@@ -176,6 +177,20 @@ describe("the head as a member of its cluster", timeLimit(120), () => {
     const agent = await agentStatus();
     assert.deepEqual([agent?.state, agent?.detail], ["running", join(place, "agent.sock")]);
     assert.equal(statSync(join(place, "agent.ctl")).mode & 0o077, 0);
+  });
+
+  it("takes job records only with a node's credential, and gives them to its own agent", async () => {
+    const jobs = [jobReport({ id: "n001:reported" })];
+    assert.equal((await ask("b", "/node/1/job-records", "wrong", { jobs })).status, 403);
+    assert.equal((await run("mps", "--wait", "n001:reported")).stderr, "mps: job n001:reported not found");
+    assert.equal((await ask("a", "/node/1/job-records", secret, { jobs })).status, 200);
+    assert.match(
+      (await run("mps", "--ended", "--all")).stdout,
+      /^n001:reported +ada .* status 3 +\/opt\/simulate secret$/m,
+    );
+    assert.equal((await run("mps", "--wait", "n001:reported")).exitCode, 3);
+    for (const argv of [["--wait", ""], ["--wait", "--ended"], ["--wait", "--all"], ["n001:1"]])
+      assert.equal((await run("mps", ...argv)).exitCode, 2, argv.join(" "));
   });
 
   it("starts its agent again when that is killed, as one of a newer boot, and the head serves on", async () => {
