@@ -314,7 +314,6 @@ function createRebootOrder(
   return new RebootOrder({
     members,
     jobs: cluster.jobs,
-    ownJobs: cluster.ownJobs,
     reboot: () => restart({ head, credential, kexec, reboot, say }),
   });
 }

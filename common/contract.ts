@@ -109,8 +109,22 @@ export function problemText({ kind, subject, message }: NodeProblem): string {
   return `${kind} ${subject}: ${message}`;
 }
 
-/** `guests`: jobs of others that run here or have been promised a place; `drained`: it knows that it takes no more. */
-export type JobsReport = { guests: number; drained: boolean; reboot?: RebootReport };
+export type JobsReport = {
+  /** The remote jobs that run here or have a reservation. */
+  guests: number;
+  /** The jobs, builds and lists that were submitted here and have not ended, wherever they run or wait. */
+  own?: number;
+  /** True if the node knows that it takes no more remote jobs. */
+  drained: boolean;
+  /** True if it knows that it takes no more work from its own users either. */
+  closed?: boolean;
+  reboot?: RebootReport;
+};
+
+/** Returns the number of jobs for which a drain and a reboot wait. */
+export function jobsLeftIn({ guests = 0, own = 0 }: { guests?: number; own?: number }): number {
+  return guests + own;
+}
 
 /** In the head's answer to every report, for as long as the node is to reboot: when its jobs have ended, or without waiting for them. */
 export const rebootHeader = "Provision-Reboot";

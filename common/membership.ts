@@ -23,6 +23,8 @@ export type Member = {
   drained: boolean;
   /** Those of others that run there are ended, too. */
   evicts?: boolean;
+  /** Set if an administrator has drained it, so that it takes no new work from its own users either. */
+  closed?: { reason?: string };
   /** The owner's limit of guest jobs. */
   jobLimit?: number;
   /** It is a backend of an HTTP service. */

@@ -1,3 +1,4 @@
+import { maxCpus, parseCpuList } from "../../common/agent-cpus.ts";
 import { runnableSmoothingMs } from "../../common/contract.ts";
 import { busyShare, type CpuTimes, parseCpuTimes, parseLoadAverage, parseMemory } from "../probes/load.ts";
 import type { OwnLoad } from "./gossip.ts";
@@ -14,6 +15,8 @@ export type SamplerDeps = {
   jobs: () => OwnJobs;
   /** Returns true if this machine is a backend of an HTTP service. */
   isBackend?: () => boolean;
+  /** The CPUs that jobs may use. The default is those of this process. */
+  jobCpus?: string | undefined;
   /** Control groups below /sys/fs/cgroup. The CPU time used by services is that of `serving` minus that of the `batch` groups. */
   groups?: { serving: string; batch: readonly string[] };
 };
@@ -94,7 +97,10 @@ export class LoadSampler {
 
   #countCores(nowMs: number): number {
     if (nowMs - this.#cores.atMs >= coresEveryMs) {
-      const count = countListed(this.#text("sys/devices/system/cpu/online"));
+      // Jobs cannot use the CPUs that isolcpus= or a cpuset keeps from the agent's service.
+      const allowed =
+        this.#deps.jobCpus ?? /^Cpus_allowed_list:\s*(\S+)/m.exec(this.#text("proc/self/status"))?.[1];
+      const count = countListed(this.#text("sys/devices/system/cpu/online"), allowed);
       this.#cores = { count: Math.max(1, count), atMs: nowMs };
     }
     return this.#cores.count;
@@ -170,17 +176,14 @@ export function parseGroupUs(text: string): number {
   return Number(/^usage_usec (\d+)$/m.exec(text)?.[1] ?? 0);
 }
 
-/** Counts the CPUs in a kernel CPU list such as `0-3,8`. */
-export function countListed(text: string): number {
-  return text
-    .trim()
-    .split(",")
-    .filter((range) => range !== "")
-    .map((range) => range.split("-").map(Number))
-    .reduce(
-      (sum, [first = Number.NaN, last = first]) => sum + (Number.isNaN(last - first) ? 0 : last - first + 1),
-      0,
-    );
+/** Counts the CPUs in a kernel CPU list such as `0-3,8`, or those that are also in the list `allowed`. */
+export function countListed(text: string, allowed = ""): number {
+  const limits = parseCpuList(allowed) ?? [{ first: 0, last: maxCpus }];
+  return (parseCpuList(text.trim()) ?? [])
+    .flatMap(({ first, last }) =>
+      limits.map((limit) => Math.min(last, limit.last) - Math.max(first, limit.first) + 1),
+    )
+    .reduce((sum, count) => sum + Math.max(0, count), 0);
 }
 
 function swapUsed(meminfo: string): number {

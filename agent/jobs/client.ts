@@ -4,6 +4,7 @@ import type { LocalConnection } from "../local/native.ts";
 import { refuse } from "../local/server.ts";
 import type { PlacementRequest } from "../placement/request.ts";
 import { isForJob } from "./host.ts";
+import { answerQuestion, forecastOf } from "./question.ts";
 import type { RunRequest } from "./run-request.ts";
 import type { JobListener, JobPort, Place } from "./sending.ts";
 
@@ -62,7 +63,10 @@ export function placementRequest(
   const { cores, memoryMiB, best, architecture, ties, locales, ticket } = request;
   return {
     ...(ticket === undefined ? {} : { ticket }),
+    ...(request.why && { wait: "never" }),
     ...(request.now && { wait: "now" }),
+    ...(request.reservesCores && { reservesCores: true }),
+    ...(request.isNested && { isNested: true }),
     ...(ties === undefined ? {} : { ties }),
     ...(locales === undefined ? {} : { locales }),
     cores,
@@ -95,6 +99,12 @@ export async function orRefused<T>(work: Promise<T>, { connection, signal }: Ask
 export function giveBack(place: Place): void {
   if (place.kind === "home") place.place.end();
   if (place.kind === "node") place.end();
+}
+
+/** Answers `mexec --why` with the place that the job would get, and releases it. */
+export function explain(connection: LocalConnection, request: RunRequest, place: Place, home: string): void {
+  giveBack(place);
+  answerQuestion(connection, request, [forecastOf(place, home, request)]);
 }
 
 export function abortOnClose(connection: LocalConnection): AbortSignal {

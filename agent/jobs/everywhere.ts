@@ -7,7 +7,8 @@ import { giveBack, orRefused, placementRequest } from "./client.ts";
 import type { JobHome } from "./home.ts";
 import { localeWarning } from "./locales.ts";
 import type { Placer } from "./placer.ts";
-import type { JobPort, JobWords } from "./sending.ts";
+import { answerQuestion, forecastOf } from "./question.ts";
+import type { JobPort, JobWords, Place } from "./sending.ts";
 import type { RunRequest } from "./run-request.ts";
 import type { Selection } from "./selection.ts";
 
@@ -51,6 +52,27 @@ export async function runEverywhere(
   connection.onFrame = (type, payload) => {
     if (type === frame.signal) for (const port of ports) port.send(type, payload);
   };
+  const { signal } = controller;
+  const placeOn = (name: string): Promise<Place> =>
+    place(placementRequest({ ...request, ...locales, best: true }, [name], job.owner.uid), {
+      signal,
+      directory,
+    });
+  if (request.why) {
+    const forecasts = (selection.names ?? []).map(async (name) => {
+      const where = await placeOn(name);
+      giveBack(where);
+      return { ...forecastOf(where, name, request), node: name };
+    });
+    const all = await orRefused(Promise.all(forecasts), { connection, signal });
+    const down = (selection.down ?? []).map((node) => ({
+      action: "fail" as const,
+      node,
+      explanation: [`the job would fail: ${node} is down or unreachable`],
+    }));
+    if (all !== undefined) answerQuestion(connection, request, [...all, ...down]);
+    return;
+  }
   const one = async (name: string): Promise<Said> => {
     const said: Said = {
       name,
@@ -61,8 +83,7 @@ export async function runEverywhere(
       status: 255,
       room,
     };
-    const wanted = placementRequest({ ...request, ...locales, best: true }, [name], job.owner.uid);
-    const where = await place(wanted, { signal: controller.signal, directory });
+    const where = await placeOn(name);
     if (where.kind === "nowhere") {
       said.errors.add(Buffer.from(`mexec: ${where.message}\n`));
       said.failure = "skipped";
@@ -91,7 +112,6 @@ export async function runEverywhere(
     }
     return await promise;
   };
-  const { signal } = controller;
   const all = await orRefused(Promise.all((selection.names ?? []).map(one)), { connection, signal });
   if (all === undefined) return;
   connection.send(frame.text, foldOutputs(all.map(({ name, out }) => out.outputOf(name))));

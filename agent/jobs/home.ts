@@ -7,6 +7,7 @@ import type { Peers } from "../peers/channel.ts";
 import {
   abortOnClose,
   type Asker,
+  explain,
   type FollowedJob,
   followJob,
   giveBack,
@@ -27,6 +28,7 @@ import {
   sendJob,
   type StartedPlace,
 } from "./sending.ts";
+import { scriptName } from "./script-name.ts";
 import { type Selection, selectMembers } from "./selection.ts";
 import { parseRunRequest, type RunRequest } from "./run-request.ts";
 import type { SubmittedJob } from "./submitted-job.ts";
@@ -74,7 +76,7 @@ export class JobHome {
     }
     const selection = this.#select(connection, parsed);
     if (selection === undefined) return;
-    const { names, architecture, note } = selection;
+    const { architecture, note } = selection;
     const tied = tiesOf(words, parsed, selection, { connection, home: this.#deps.node() });
     if ("refusal" in tied) {
       refuse(connection, tied.refusal);
@@ -85,10 +87,6 @@ export class JobHome {
       locales.warn = (difference, node) => connection.send(frame.note, localeWarning(difference, node));
     const request: RunRequest = { ...parsed, architecture, ...tied, ...(locales && { locales }) };
     if (note !== undefined) connection.send(frame.note, `mexec: ${note}\n`);
-    if (request.only) {
-      void this.#why(connection, request, names);
-      return;
-    }
     connection.onFrame = (type, bytes) => {
       if (type !== frame.process) return;
       // One job for a connection: of a second nobody would see the end of its user.
@@ -96,7 +94,7 @@ export class JobHome {
       try {
         const spec = decodeProcessSpec(bytes);
         const job: JobWords = { owner: connection.caller, spec, bytes };
-        if (!request.recipe) request.ticket = this.#ticket(connection, request, job);
+        if (!request.recipe && !request.why) request.ticket = this.#ticket(connection, request, job);
         if (request.all) all(request, selection, job);
         else if (request.migratable)
           void answer(
@@ -152,21 +150,6 @@ export class JobHome {
     }
   }
 
-  async #why(
-    connection: LocalConnection,
-    request: RunRequest,
-    names: readonly string[] | null,
-  ): Promise<void> {
-    const signal = abortOnClose(connection);
-    const wanted = { ...placementRequest(request, names, connection.caller.uid), wait: "never" as const };
-    const place = await orRefused(this.#deps.place(wanted, { signal }), { connection, signal });
-    if (place === undefined) return;
-    giveBack(place);
-    connection.send(frame.text, `${place.why(request.tableWidth).join("\n")}\n`);
-    connection.send(frame.done, Uint8Array.of(0));
-    connection.hangUp();
-  }
-
   async #submit(
     connection: LocalConnection,
     request: RunRequest,
@@ -183,7 +166,7 @@ export class JobHome {
       return;
     }
     const wanted = placementRequest(request, names, job.owner.uid);
-    const name = request.command ?? nameOf(command);
+    const name = request.command ?? scriptName(command, directory);
     const learning: JobWords = {
       ...job,
       ended: (peakMiB) => this.#deps.learn(job.owner.uid, name, peakMiB),
@@ -200,15 +183,12 @@ export class JobHome {
         giveBack(place);
         return;
       }
-      if (request.why && tried === 1)
-        connection.send(frame.note, `${place.why(request.tableWidth).join("\n")}\n`);
-      if (place.kind === "nowhere") {
-        // Without --memory, only a guess of the job's size can have excluded the home node.
-        if (request.recipe || (mayStay && request.memoryMiB === undefined))
-          await this.#stay({ connection, signal }, request, place.message);
-        else refuse(connection, place.message);
-        return;
-      }
+      // Without --memory or --cores, only a guess of the job's size can have excluded the home node.
+      const fallsBack = request.recipe || (mayStay && !declaresSize(request));
+      if (place.kind === "nowhere" && place.ahead === undefined && fallsBack)
+        return await this.#stay({ connection, signal }, request, place.message);
+      if (request.why) return explain(connection, request, place, node());
+      if (place.kind === "nowhere") return refuse(connection, place.message);
       if (place.kind === "home") {
         // A list reports only the reasons that keep its tasks from other nodes.
         const best = request.task === true ? "" : `${node()} is the best node for this job`;
@@ -233,7 +213,10 @@ export class JobHome {
     const place = await orRefused(this.#deps.place(wanted, { signal }), asker);
     if (place === undefined) return;
     if (signal.aborted) giveBack(place);
-    else if (place.kind === "nowhere" && request.memoryMiB !== undefined)
+    else if (request.why) {
+      const why = (width?: number): string[] => [`must run on the home node: ${reason}`, ...place.why(width)];
+      explain(connection, request, { ...place, why }, this.#deps.node());
+    } else if (place.kind === "nowhere" && declaresSize(request))
       refuse(connection, `${place.message}; ${reason}`);
     else this.#goHome(connection, request, place, reason);
   }
@@ -258,6 +241,6 @@ export class JobHome {
   }
 }
 
-function nameOf(command: readonly string[]): string {
-  return (command[0] ?? "").split("/").at(-1) ?? "";
+function declaresSize({ memoryMiB, reservesCores }: RunRequest): boolean {
+  return memoryMiB !== undefined || reservesCores === true;
 }

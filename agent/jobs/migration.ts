@@ -27,8 +27,6 @@ export type Migration = {
   /** The migratable jobs on this node. */
   list: () => Promise<JobRecord[]>;
   endGuests: (reason: string) => void;
-  /** How many jobs submitted on this node are still to be moved away by a drain. */
-  evacuating: () => number;
   /** How many jobs have moved while their mexec runs on this machine. */
   movedAway: () => number;
 };

@@ -9,7 +9,7 @@ export type Placer = (
   options: {
     signal: AbortSignal;
     command?: string;
-    waits?: (line: string) => void;
+    waits?: (line: string, isGuess: boolean) => void;
     /** The job's working directory. `required`: never select a node that does not share it. */
     directory?: { path: string; required: boolean };
   },

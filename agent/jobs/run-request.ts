@@ -12,14 +12,19 @@ export type RunRequest = {
   exclude: readonly string[];
   architecture?: JobArchitecture;
   cores: number;
+  /** The user has declared `cores`. */
+  reservesCores?: boolean;
+  /** Added by the agent: a running job waits for this one, which therefore does not wait for cores. */
+  isNested?: boolean;
   memoryMiB?: number;
   best: boolean;
   all: boolean;
+  /** Nothing runs: the client only wants to know what would happen. */
   why: boolean;
+  /** The response to `why` is JSON. */
+  json?: boolean;
   /** The width of the terminal that shows the table of `why`. */
   tableWidth?: number;
-  /** No command comes: only the table is wanted. */
-  only: boolean;
   detach: boolean;
   migratable: boolean;
   verbose: boolean;
@@ -32,7 +37,7 @@ export type RunRequest = {
   target?: string;
   /** The job is a line of `mexec --list`, which goes on if some of its nodes are down. */
   task?: boolean;
-  /** What it is that costs: whose memory is learned. */
+  /** The name under which a recipe's memory is learned. */
   command?: string;
   /** Absent if the user has chosen other machines, or for a recipe. */
   ties?: Ties;
@@ -93,7 +98,9 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { errors: s
     best: flag("best"),
     all: flag("all"),
     why: flag("why"),
-    only: flag("only"),
+    ...(flag("json") && { json: true }),
+    ...(request["cores"] !== undefined && { reservesCores: true }),
+    ...(flag("isNested") && { isNested: true }),
     detach: flag("detach"),
     migratable: flag("migratable"),
     verbose: flag("verbose"),

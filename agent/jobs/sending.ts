@@ -9,7 +9,7 @@ import type { ProcessSpec } from "./process-spec.ts";
 export type Place =
   | { kind: "home"; place: HeldPlace; reason?: string; why: Explanation }
   | { kind: "node"; member: number; name: string; reservation: number; end: () => void; why: Explanation }
-  | { kind: "nowhere"; message: string; why: Explanation };
+  | { kind: "nowhere"; message: string; ahead?: number; why: Explanation };
 
 /** The submitter's handle to a running job, local or remote. */
 export type JobPort = { send: (type: number, payload: Uint8Array) => void; kill: () => void };

@@ -10,6 +10,7 @@ import { waitForJobs } from "../records/wait.ts";
 import type { ExportedDirectory } from "../shared/mount-table.ts";
 import { PathComparison } from "../shared/path-comparison.ts";
 import { SharedDirectories } from "../shared/shared-directories.ts";
+import { Admission } from "./admission.ts";
 import { runEverywhere } from "./everywhere.ts";
 import { JobHome } from "./home.ts";
 import type { Placer } from "./placer.ts";
@@ -24,6 +25,8 @@ import { followList, type ListCluster } from "./task-lists.ts";
 export type ServeJobsDeps = {
   /** Returns this machine's name in the member list, which can change while it runs. */
   node: () => string;
+  /** Returns this machine's entry in the member list. */
+  own?: () => Member | undefined;
   local: LocalServer;
   peers: Peers;
   /** Everybody in the cluster, as far as they are not known to be dead. */
@@ -54,6 +57,7 @@ export type ServeJobsDeps = {
 export function serveJobs(deps: ServeJobsDeps): {
   host: JobHost;
   submitted: SubmittedJobs;
+  admission: Admission;
   ledger: JobLedger;
 } {
   const { node, local, peers, members, allMembers, learn, say, nowMs, sleep } = deps;
@@ -108,17 +112,28 @@ export function serveJobs(deps: ServeJobsDeps): {
     nowMs,
   });
   peers.handle("job", (channel, hello, from) => host.take(channel, hello, from));
-  local.handle("run", (connection, words) =>
-    home.run(connection, words, (request, selection, job) => {
-      void runEverywhere(home, place, connection, { request, selection, job });
-    }),
-  );
+  const admission = new Admission({
+    own: deps.own ?? (() => undefined),
+    workOf: (pid) => submitted.workOf(pid),
+  });
+  local.handle("run", (connection, words) => {
+    if (!admission.admits(connection, words)) return;
+    home.run(
+      connection,
+      { ...words, isNested: admission.isNested(connection, words) },
+      (request, selection, job) => {
+        void runEverywhere(home, place, connection, { request, selection, job });
+      },
+    );
+  });
   const cluster: ListCluster = {
     known: () => ({ home: node(), live: members(), all: allMembers() }),
     load: deps.load,
     isShared: (directory) => shared.isShared(directory),
   };
-  local.handle("list", (connection, request) => followList(connection, request, cluster, submitted));
+  local.handle("list", (connection, request) => {
+    if (admission.admits(connection, request)) followList(connection, request, cluster, submitted);
+  });
   local.handle("shared", (connection) => listShared(connection, shared));
   local.handle("compare", (connection, request) =>
     comparePaths(connection, request, { comparison, allMembers }),
@@ -137,5 +152,5 @@ export function serveJobs(deps: ServeJobsDeps): {
     else loaded.answer(channel, hello);
   });
   local.handle("migrate", (connection, request) => migration.load().migrate(connection, request));
-  return { host, submitted, ledger };
+  return { admission, host, submitted, ledger };
 }

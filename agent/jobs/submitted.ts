@@ -127,6 +127,22 @@ export class SubmittedJobs {
     return this.#jobs.size > 0 ? 0 : performance.now() - this.#lastEndMs;
   }
 
+  /** Returns the number of jobs that wait, and of builds and lists. Placement counts the jobs that run. */
+  unplaced(): number {
+    return this.#jobs
+      .values()
+      .filter(({ running }) => running === 0)
+      .toArray().length;
+  }
+
+  /** Returns what a process is if it is the first one of a job at home, a build or a list. */
+  workOf(pid: number): "job" | "build" | undefined {
+    const job = this.#jobs
+      .values()
+      .find(({ role, origin }) => role !== "client" && origin.process?.pid === pid);
+    return job && (job.role === "build" ? "build" : "job");
+  }
+
   /** Records how much memory the jobs at home use. */
   measure(): void {
     this.#watch.measure();

@@ -6,6 +6,7 @@ import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { type LocalRequest, refuse } from "../local/server.ts";
 import { stateRefusal } from "../placement/choose.ts";
+import { tooManyCoresText } from "../placement/why.ts";
 import { MemberRangeError } from "./member-range.ts";
 import { parseRunRequest, type RunRequest } from "./run-request.ts";
 import { type KnownMembers, selectMembers } from "./selection.ts";
@@ -59,18 +60,22 @@ function reportOf(capacities: ReadonlyMap<string, number>, home: string): string
   return [total, home, ...capacities.entries().map((entry) => entry.join("="))].join(" ");
 }
 
-/** Returns the number of tasks that occupy every core of each permitted machine, or why none of them is up. */
+/** Returns the number of tasks that occupy every core of each permitted machine, or why none of them can run one. */
 export function capacitiesOf(list: List, cluster: ListCluster): Map<string, number> | MemberRangeError {
   const { request, uid } = list;
   const known = cluster.known();
   const members = permittedMembers(list, known, cluster);
   if (members instanceof MemberRangeError) return members;
+  const sizes = members.map(({ id }) => cluster.load(id)?.cores ?? Infinity);
+  if (sizes.every((cores) => cores < request.cores))
+    return new MemberRangeError(tooManyCoresText(request.cores, Math.max(...sizes)));
   const capacities = new Map<string, number>();
   for (const member of members) {
     const isHome = member.name === known.home;
     const load = cluster.load(member.id);
     if (load === undefined || stateRefusal({ ...member, state: load.state, load }, isHome, uid)) continue;
-    const tasks = Math.max(1, Math.floor(load.cores / request.cores));
+    const tasks = Math.floor(load.cores / request.cores);
+    if (tasks === 0) continue;
     capacities.set(member.name, isHome ? tasks : Math.min(tasks, member.jobLimit ?? tasks));
   }
   // A migratable job starts on the head only if no node takes it.

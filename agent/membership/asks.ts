@@ -1,6 +1,9 @@
 import { type JobArchitecture, parseJobArchitecture } from "../../common/architecture.ts";
 import type { Channel, Peers } from "../peers/channel.ts";
 import {
+  type Claims,
+  decodeClaims,
+  encodeClaims,
   decodeReply,
   decodeAsk,
   decodeNumber,
@@ -23,7 +26,15 @@ const kinds = {
   turn: 6,
   offer: 7,
   decline: 8,
+  claims: 9,
 } as const;
+
+const prefaceKinds: ReadonlySet<number> = new Set([
+  kinds.architecture,
+  kinds.exceeds,
+  kinds.turn,
+  kinds.claims,
+]);
 
 /** So long a question waits for its connection, or what others have promised meanwhile would run out (reservationMs). The next may find it there. */
 const connectionLimitMs = 3000;
@@ -51,7 +62,7 @@ export type AskDeps = {
 type Asked = { resolve: (answer: Reply) => void; reject: (error: Error) => void };
 
 /** The fields of a request that arrive in messages of their own before it. */
-type Preface = { architecture?: JobArchitecture; exceeds?: Excess; turn?: Turn };
+type Preface = Claims & { architecture?: JobArchitecture; exceeds?: Excess; turn?: Turn };
 
 type Message = { kind: number; bytes: Uint8Array; preface: Preface };
 
@@ -77,7 +88,7 @@ export class Asks {
       };
       let preface: Preface = {};
       channel.onMessage = (kind, bytes) => {
-        if (kind === kinds.architecture || kind === kinds.exceeds || kind === kinds.turn) {
+        if (prefaceKinds.has(kind)) {
           preface = { ...preface, ...prefaceOf(kind, bytes) };
           return;
         }
@@ -104,6 +115,8 @@ export class Asks {
       if (!asked.has(number)) return;
       cancel();
       opened.awaited = true;
+      const claims = encodeClaims(ask);
+      if (claims !== undefined) opened.send(kinds.claims, claims);
       if (ask.turn !== undefined) opened.send(kinds.turn, encodeTurn(ask.turn));
       if (ask.exceeds !== undefined) opened.send(kinds.exceeds, Buffer.from(ask.exceeds));
       if (ask.architecture !== undefined) opened.send(kinds.architecture, Buffer.from(ask.architecture));
@@ -220,6 +233,7 @@ export class Asks {
 }
 
 function prefaceOf(kind: number, bytes: Uint8Array): Preface {
+  if (kind === kinds.claims) return decodeClaims(bytes);
   if (kind === kinds.turn) {
     const turn = decodeTurn(bytes);
     return turn === undefined ? {} : { turn };

@@ -8,6 +8,7 @@ import { type Roster, rosterOf } from "../gossip/membership.ts";
 import { LoadSampler } from "../gossip/sample.ts";
 import { GossipServer } from "../gossip/server.ts";
 import { BestSpeed, measuredAgainMs, measureSpeed } from "../gossip/speed.ts";
+import type { Admission } from "../jobs/admission.ts";
 import type { Placer } from "../jobs/placer.ts";
 import type { HeldPlace, JobHost } from "../jobs/host.ts";
 import type { LazyMigration, Migration, Sharing } from "../jobs/migration.ts";
@@ -48,6 +49,8 @@ export type MemberDeps = {
   program: string;
   /** Where to look for CRIU, if not in the usual places. */
   criuPaths?: readonly string[] | undefined;
+  /** The CPUs of jobs, if the agent is confined to others. */
+  jobCpus?: string | undefined;
 };
 
 /** How often it is looked at what running jobs have taken, while there are any. */
@@ -75,6 +78,7 @@ export class ClusterMember {
   readonly #rates: RequestRateTable;
   readonly #host: JobHost;
   readonly #submitted: SubmittedJobs;
+  readonly #admission: Admission;
   readonly #unsubscribe: () => void;
   #gossip: { server: GossipServer; boot: number } | undefined;
   #migration: Migration | undefined;
@@ -120,11 +124,13 @@ export class ClusterMember {
     this.#sampler = new LoadSampler({
       read: deps.readKernelFile ?? ((path) => files.read(`/${path}`)),
       jobs: () => this.#placement.ownJobs(),
+      jobCpus: deps.jobCpus,
       isBackend: () => members.byId(own.id)?.serves === true,
     });
     const users = new UserNames();
-    const { host, submitted, ledger } = serveJobs({
+    const { admission, host, submitted, ledger } = serveJobs({
       node: () => members.byId(own.id)?.name ?? own.name,
+      own: () => members.byId(own.id),
       local,
       peers,
       members: () => this.#alive(),
@@ -145,6 +151,7 @@ export class ClusterMember {
     });
     const isHead = members.byId(own.id)?.role === "head";
     this.records = new RecordDelivery({ ledger, askHead: deps.askHead, isHead, nowMs: bootClockMs, say });
+    this.#admission = admission;
     this.#host = host;
     this.#submitted = submitted;
     this.#rates = new RequestRateTable(peers, bootClockMs);
@@ -159,16 +166,16 @@ export class ClusterMember {
   }
 
   jobs(): JobsReport {
-    const report = this.#placement.jobsReport();
-    return { ...report, guests: report.guests + (this.#migration?.evacuating() ?? 0) };
+    const closed = this.#deps.members.byId(this.#deps.own.id)?.closed !== undefined;
+    return { ...this.#placement.jobsReport(), own: this.#ownJobs() + this.#submitted.unplaced(), closed };
   }
 
-  ownJobs(): number {
+  #ownJobs(): number {
     return this.#placement.inFlight.running + (this.#migration?.movedAway() ?? 0);
   }
 
   idleMs(): number {
-    const isBusy = this.ownJobs() + this.#host.count > 0 || this.#deps.local.native?.hasJobClients === true;
+    const isBusy = this.#ownJobs() + this.#host.count > 0 || this.#deps.local.native?.hasJobClients === true;
     return isBusy ? 0 : this.#submitted.idleMs();
   }
 
@@ -188,6 +195,7 @@ export class ClusterMember {
   /** mpmake sets `ownArchitecture`, to count only the members that may run its recipes, and `build`, to be listed as a job. */
   async #followLoad(connection: LocalConnection, request: LocalRequest): Promise<void> {
     const { own, members } = this.#deps;
+    if (request["build"] !== undefined && !this.#admission.admits(connection, request)) return;
     const needsRates = (): boolean =>
       request["requestRates"] === true &&
       members.byId(own.id)?.role === "node" &&
@@ -291,7 +299,7 @@ export class ClusterMember {
   #isIdle(): boolean {
     const own = this.#deps.members.byId(this.#deps.own.id);
     if (own?.role !== "node" || own.guests || own.serves === true) return false;
-    return this.#followers + this.#placement.guests + this.ownJobs() === 0;
+    return this.#followers + this.#placement.guests + this.#ownJobs() === 0;
   }
 
   /** Another certificate is of another boot, as the head counts them: what was said before is not to be mistaken for it. */

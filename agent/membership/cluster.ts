@@ -9,22 +9,18 @@ import { Mesh } from "../peers/mesh.ts";
 
 export type ClusterDeps = Pick<
   MemberDeps,
-  "shared" | "askHead" | "readKernelFile" | "criuPaths" | "onJobStart" | "say"
+  "shared" | "askHead" | "readKernelFile" | "criuPaths" | "onJobStart" | "jobCpus" | "say"
 > & {
   members: Members;
   /** The native program, which is mexecd by another name. */
   program: string;
   /** Where mexec finds the agent. */
   socket: string;
-  /** The CPUs of jobs, if the agent is confined to others. */
-  jobCpus?: string | undefined;
 };
 
 export type Cluster = {
   /** For the head; undefined until this machine has joined. */
   jobs: () => JobsReport | undefined;
-  /** How many jobs of this machine's users run, here or elsewhere. */
-  ownJobs: () => number;
   /** Returns the time since the last job that needed this agent, or 0 while there is one. */
   idleMs: () => number;
   /** On the head: stores the request rates of the backend nodes, and returns their load. */
@@ -61,7 +57,6 @@ export function startCluster(deps: ClusterDeps): Cluster {
   begin();
   return {
     jobs: () => member?.jobs(),
-    ownJobs: () => member?.ownJobs() ?? 0,
     idleMs: () => member?.idleMs() ?? Infinity,
     exchangeRates: (rates) => member?.exchangeRates(rates) ?? [],
     stop: async ({ leaving }) => {

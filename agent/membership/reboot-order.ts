@@ -1,4 +1,4 @@
-import type { JobsReport, RebootWhen } from "../../common/contract.ts";
+import { jobsLeftIn, type JobsReport, type RebootWhen } from "../../common/contract.ts";
 import { messageOf } from "../../common/errors.ts";
 import type { Members } from "./members.ts";
 import { shortText } from "../probes/short-text.ts";
@@ -7,8 +7,6 @@ export type RebootOrderDeps = {
   members: Members;
   /** Undefined until this node has joined. */
   jobs: () => JobsReport | undefined;
-  /** Jobs of this node's users, wherever they run: all but the detached end with their home. */
-  ownJobs: () => number;
   /** Resolves with "later" if it has not started the reboot, and must be called again. */
   reboot: () => Promise<"later" | void>;
 };
@@ -57,7 +55,6 @@ export class RebootOrder {
 
   /** `now` waits for none: one that hangs in the kernel may be the very reason. */
   #jobsLeft(): number {
-    const { jobs, ownJobs } = this.#deps;
-    return this.#when === "now" ? 0 : (jobs()?.guests ?? 0) + ownJobs();
+    return this.#when === "now" ? 0 : jobsLeftIn(this.#deps.jobs() ?? {});
   }
 }

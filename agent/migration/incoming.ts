@@ -188,7 +188,11 @@ export class IncomingMove {
     if (job.hasOwnProc !== true) throw new Error("the agent that has started the job is too old to move it");
     const { uid } = job.owner;
     const noSpace = spaceRefusal(this.#offer.temporaryBytes);
-    const ask = { uid, cores: Math.max(needs.cores, job.cores), memoryMiB: job.memoryMiB };
+    const reserved = {
+      ...(job.reservesCores === true && { reservedCores: job.cores }),
+      reservesMemory: job.memoryMiB > 0,
+    };
+    const ask = { uid, cores: Math.max(needs.cores, job.cores), memoryMiB: job.memoryMiB, ...reserved };
     const reply = context.reserve({ ...ask, memoryMiB: Math.max(ask.memoryMiB, needs.memoryMiB) }, from.id);
     if (reply === undefined) throw new Error("it has not measured its load yet");
     const { estimate } = reply;

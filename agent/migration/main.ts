@@ -77,7 +77,6 @@ export function startMigration(deps: MigrationDeps): Migration {
     endGuests: (reason) => {
       for (const job of jobs.values()) if (job.guest) job.kill(reason);
     },
-    evacuating: () => supervisor.evacuating,
     movedAway: () => submissions.movedCount,
   };
 }

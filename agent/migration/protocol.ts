@@ -27,6 +27,8 @@ export type JobDescription = {
   /** As declared with `mexec --cores` and `--memory`; 0 MiB if not declared. */
   cores: number;
   memoryMiB: number;
+  /** True if `cores` was declared, so that each node reserves them. */
+  reservesCores?: boolean;
   /** The node that starts the job sets this, and gives it its own /proc and range of process IDs. No other job can move. */
   hasOwnProc?: boolean;
   requirements?: Requirements;

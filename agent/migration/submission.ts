@@ -4,6 +4,7 @@ import type { Member } from "../../common/membership.ts";
 import {
   abortOnClose,
   type Asker,
+  explain,
   followJob,
   giveBack,
   orRefused,
@@ -79,13 +80,12 @@ export class Submissions {
     for (let tried = 1; ; tried += 1) {
       const place = await this.#place(asker, request, { names, required }, job);
       if (place === undefined) return;
-      if (request.why && tried === 1)
-        connection.send(frame.note, `${place.why(request.tableWidth).join("\n")}\n`);
-      if (place.kind === "nowhere") {
-        if (!mayStay || names?.[0] === name) return refuse(connection, place.message);
+      if (place.kind === "nowhere" && place.ahead === undefined && mayStay && names?.[0] !== name) {
         names = [name];
         continue;
       }
+      if (request.why) return explain(connection, request, place, name);
+      if (place.kind === "nowhere") return refuse(connection, place.message);
       const node = place.kind === "home" ? name : place.name;
       const result = await followJob(asker, {
         node,
@@ -158,6 +158,7 @@ export class Submissions {
       detached: spec.detached,
       cores,
       memoryMiB,
+      ...(request.reservesCores && { reservesCores: true }),
       requirements: requirementsOf(request, spec.directory),
     };
   }

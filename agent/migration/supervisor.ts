@@ -30,8 +30,6 @@ type Tracked = {
   balancedAtMs: number;
   /** The attempts that have left it here, whether they were refused or have failed. */
   setbacks: number;
-  /** Whether an attempt to move it has failed since the drain began. */
-  stuck: boolean;
 };
 
 type Entry = readonly [HostedJob, Tracked];
@@ -60,17 +58,11 @@ export class Supervisor {
       measuredAtMs: performance.now(),
       cpuShare: 0,
     };
-    const attempts = { failures: 0, retryAtMs: 0, balancedAtMs: 0, setbacks: 0, stuck: false };
+    const attempts = { failures: 0, retryAtMs: 0, balancedAtMs: 0, setbacks: 0 };
     this.#tracked.set(job, { ...usage, ...attempts, waitShare: 0, memoryMiB: 0 });
     void job.ended.then(() => this.#tracked.delete(job));
     this.#balancer.reset();
     this.#schedule();
-  }
-
-  /** The jobs submitted here that a drain is still moving away. Placement counts only remote jobs. */
-  get evacuating(): number {
-    if (!this.#context.own().drained) return 0;
-    return [...this.#tracked].filter(([job, { stuck }]) => !job.guest && !stuck).length;
   }
 
   #schedule(): void {
@@ -88,8 +80,7 @@ export class Supervisor {
   async #check(): Promise<void> {
     for (const [job, tracked] of this.#tracked) await measure(job, tracked);
     const { drained } = this.#context.own();
-    if (drained !== this.#wasDrained)
-      for (const tracked of this.#tracked.values()) Object.assign(tracked, { retryAtMs: 0, stuck: false });
+    if (drained !== this.#wasDrained) for (const tracked of this.#tracked.values()) tracked.retryAtMs = 0;
     this.#wasDrained = drained;
     if (this.#mover.busy) {
       this.#balancer.reset();
@@ -156,7 +147,6 @@ export class Supervisor {
     // A refusal does not disturb the loads, so the next job can follow at the next check.
     if (report.moved || report.attempted) this.#balancer.reset();
     if (report.moved) return true;
-    tracked.stuck = request.cause === "drain";
     tracked.setbacks += 1;
     const failedMs = Math.min(retry.failedMs * 2 ** tracked.failures, retry.failedMostMs);
     tracked.retryAtMs = performance.now() + (report.attempted ? failedMs : retry.refusedMs);

@@ -17,16 +17,21 @@ import type { Reply, JobAsk } from "./reserve.ts";
  *     6 TURN     queue u32 · waited ms f64: the job in the next ASK waits if it is refused (waitlist.ts).
  *     7 OFFER    queue u32: the node has a slot for that queue. The requester replies with an ASK or a DECLINE.
  *     8 DECLINE  queue u32
+ *     9 CLAIMS   reserved cores u32 · script u32 · flags u8 (1: reserves memory, 2: has a script, 4: holds the node, 8: urgent),
+ *                for the job in the next ASK.
  */
 const refusals: readonly PlacementRefusal[] = [
   ...(["unheard", "silent", "dead", "left", "blocked", "draining", "leaving"] as const),
-  ...(["full", "memory", "swapping", "user", "architecture"] as const),
+  ...(["full", "memory", "swapping", "user", "architecture", "small", "cores", "held"] as const),
 ];
 
 const askBytes = 16;
 const answerBytes = 37;
 const numberBytes = 4;
 const turnBytes = 12;
+const claimsBytes = 9;
+
+export type Claims = Pick<JobAsk, "reservedCores" | "reservesMemory" | "script" | "holds" | "isUrgent">;
 
 export function encodeAsk(number: number, ask: JobAsk): Uint8Array {
   const view = new DataView(new ArrayBuffer(askBytes));
@@ -114,6 +119,40 @@ export function decodeTurn(bytes: Uint8Array): Turn | undefined {
   return Number.isFinite(waitedMs) && waitedMs >= 0
     ? { queue: view.getUint32(0, true), waitedMs }
     : undefined;
+}
+
+/** Encodes the CLAIMS of a request. Returns undefined if it has none. */
+export function encodeClaims({
+  reservedCores = 0,
+  reservesMemory,
+  script,
+  holds,
+  isUrgent,
+}: Claims): Uint8Array | undefined {
+  const flags = [reservesMemory, script !== undefined, holds, isUrgent].reduce(
+    (bits, isSet, bit) => (isSet === true ? bits | (1 << bit) : bits),
+    0,
+  );
+  if (reservedCores === 0 && flags === 0) return undefined;
+  const view = new DataView(new ArrayBuffer(claimsBytes));
+  view.setUint32(0, reservedCores, true);
+  view.setUint32(4, script ?? 0, true);
+  view.setUint8(8, flags);
+  return bytesOf(view);
+}
+
+/** Decodes CLAIMS. A malformed message has none. */
+export function decodeClaims(bytes: Uint8Array): Claims {
+  if (bytes.length < claimsBytes) return {};
+  const view = viewOf(bytes);
+  const [reservedCores, flags] = [view.getUint32(0, true), view.getUint8(8)];
+  return {
+    ...(reservedCores > 0 && { reservedCores }),
+    ...((flags & 1) !== 0 && { reservesMemory: true }),
+    ...((flags & 2) !== 0 && { script: view.getUint32(4, true) }),
+    ...((flags & 4) !== 0 && { holds: true }),
+    ...((flags & 8) !== 0 && { isUrgent: true }),
+  };
 }
 
 function bytesOf(view: DataView): Uint8Array {

@@ -79,8 +79,8 @@ export type Chooser = {
   /** The ID of the local member, which is the job's home node. */
   home: number;
   inFlight: InFlight;
-  /** Whether the home node has no slot for this job. */
-  isHomeFull?: boolean;
+  /** Returns a refusal that gossip does not show: that of the home node, or one that another node has sent lately. */
+  knownRefusal?: (node: number) => PlacementRefusal | undefined;
   /** Whether nodes are ranked even if they have reported no free slot or too little memory. */
   asksFullNodes?: boolean;
   nowMs: number;
@@ -197,10 +197,12 @@ function candidateOf(
   const estimate = node.now ?? estimateOf(load, mine, chooser.nowMs);
   const limit = slotLimit(estimate.cores, node.jobLimit, request.exceeds);
   const trustsLoad = chooser.asksFullNodes !== true;
-  if (home ? chooser.isHomeFull === true : trustsLoad && estimate.jobsGuest >= limit) return "full";
+  if ((needs.reservedCores ?? 0) > estimate.cores) return "small";
+  const known = chooser.knownRefusal?.(node.id);
+  if (known !== undefined) return known;
+  if (!home && trustsLoad && estimate.jobsGuest >= limit) return "full";
   if (!home && strained(load)) return "swapping";
-  // If a job's memory requirement is unknown, low memory never excludes the home node. Without a cluster, the job would
-  // start there too.
+  // The home node checks memory that the user has not declared itself (reserve.ts).
   if (trustsLoad && !fits(estimate, needs) && !(home && request.memoryMiB === undefined)) return "memory";
   const cost = costOf(estimate, needs, node.serves);
   return {

@@ -90,21 +90,13 @@ export class ClusterView {
     return largestMiB;
   }
 
-  /**
-   * Returns the largest amount of memory, in MiB, that is available now on a node that was excluded for lack of memory.
-   * Returns undefined if there is no such node. Also returns undefined if a job is running on any node that was
-   * excluded for lack of memory or slots, because that node may have capacity when its job ends.
-   */
-  roomWithoutJobsMiB({ excluded }: Choice, nowMs: number): number | undefined {
-    let largestMiB: number | undefined;
-    for (const { id, refusal } of excluded) {
-      const load = refusal === "memory" || refusal === "full" ? this.#parts.load(id, nowMs) : undefined;
-      if (load === undefined) continue;
-      if (load.jobsGuest + load.jobsOwn > 0) return undefined;
-      if (refusal === "full") continue;
-      largestMiB = Math.max(largestMiB ?? 0, load.memoryAvailableMiB - headroomMiB(load.memoryTotalMiB));
-    }
-    return largestMiB;
+  /** Returns the nodes that have enough memory in all, the least busy first. */
+  largeEnough(ids: readonly number[], memoryMiB: number, nowMs: number): number[] {
+    return ids
+      .flatMap((id) => this.#parts.load(id, nowMs) ?? [])
+      .filter(({ memoryTotalMiB }) => memoryMiB <= memoryTotalMiB - headroomMiB(memoryTotalMiB))
+      .toSorted((left, right) => left.runnable / left.cores - right.runnable / right.cores)
+      .map(({ id }) => id);
   }
 
   #viewOf(member: PlacementMember, load: KnownLoad | undefined, nowMs: number): NodeView {

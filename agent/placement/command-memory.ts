@@ -26,7 +26,7 @@ export class CommandMemory {
 const lastJobs = 16;
 const mostCommands = 1000;
 
-/** The key is the user and the program's base name, because different users' programs may share a name. */
+/** The key includes the user, because different users' programs may share a name. */
 function keyOf(uid: number, command: string): string {
-  return `${uid} ${command.slice(command.lastIndexOf("/") + 1)}`;
+  return `${uid} ${command}`;
 }

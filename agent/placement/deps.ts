@@ -10,6 +10,8 @@ export type PlacementMember = Pick<
 > & {
   /** True if the node evicts remote jobs, which means that running remote jobs are killed. */
   evicts?: boolean;
+  /** Set if an administrator has drained the node. */
+  closed?: object;
 };
 
 export type PlacementDeps = {
@@ -37,18 +39,19 @@ export type PlacementDeps = {
   sleep: (ms: number, signal: AbortSignal) => Promise<unknown>;
 };
 
-/** The result of a placement. `why` builds the table for `mexec --why` on demand. */
+/** The result of a placement. `why` builds the table for `mexec --why` on demand. `ahead` is set if a job with
+ * `wait: "never"` would otherwise wait, and counts the jobs in its queue. */
 export type Placed =
   | { kind: "home"; job: RunningJob; why: Explanation }
   | { kind: "node"; member: number; name: string; reservation: number; end: () => void; why: Explanation }
-  | { kind: "nowhere"; message: string; why: Explanation };
+  | { kind: "nowhere"; message: string; ahead?: number; why: Explanation };
 
 export type PlaceOptions = {
   signal: AbortSignal;
-  /** The job's command. The memory of earlier jobs with the same command is used to estimate this job's memory. */
+  /** The job's program or script. The memory of earlier jobs with the same one is used to estimate this job's memory. */
   command?: string;
-  /** Called once if the job has to wait for a node, with a message for the user. */
-  waits?: (line: string) => void;
+  /** Called once if the job has to wait for a node, with a message for the user. `isGuess`: an estimate is a cause. */
+  waits?: (line: string, isGuess: boolean) => void;
 };
 
 /** This node's job counts and free capacity, which gossip sends to the other members. */

@@ -1,9 +1,9 @@
 import { messageOf } from "../../common/errors.ts";
-import { askedAtOnce, type Candidate, type Choice, scoreOf, slotLimit } from "./choose.ts";
+import { askedAtOnce, type Candidate, type Choice, scoreOf } from "./choose.ts";
 import type { Placed, PlacementDeps } from "./deps.ts";
-import { type Estimate, fits } from "./estimate.ts";
+import type { Estimate } from "./estimate.ts";
 import type { InFlight } from "./in-flight.ts";
-import type { JobNeeds, PlacementRequest } from "./request.ts";
+import { needsOf, type PlacementRefusal, type PlacementRequest } from "./request.ts";
 import type { JobAsk, Reply, Reservations, RunningJob } from "./reserve.ts";
 import { costOf } from "./score.ts";
 import { homeReason, type NodeReply, type Outcome, type Replies, whyTable } from "./why.ts";
@@ -21,35 +21,40 @@ type Winner = {
   end: (nowMs: number) => void;
 };
 
+/** What a negotiation needs from the rest of placement. */
+type Hooks = {
+  homeRefusal: (request: PlacementRequest) => PlacementRefusal | undefined;
+  slotFreed: (node: string) => void;
+};
+
+/** Returns the reservation request for a job on the given node. */
+export function askOf(request: PlacementRequest, node: number): JobAsk {
+  const { uid, architecture = "any", exceeds, turn, isUrgent, holdsOn } = request;
+  return {
+    ...needsOf(request),
+    uid,
+    architecture,
+    ...(exceeds && { exceeds }),
+    ...(turn && { turn }),
+    ...(isUrgent && { isUrgent }),
+    ...(holdsOn?.has(node) === true && { holds: true }),
+  };
+}
+
 /** Requests reservations from the candidate nodes, selects the best node that accepts, and records the job there. */
 export class Negotiation {
   readonly #deps: PlacementDeps;
   readonly #inFlight: InFlight;
   readonly #reservations: Reservations;
-  readonly #slotFreed: (node: string) => void;
+  readonly #hooks: Hooks;
   /** The number of placements that are waiting for replies from other nodes. */
   #asking = 0;
 
-  constructor(
-    deps: PlacementDeps,
-    inFlight: InFlight,
-    reservations: Reservations,
-    slotFreed: (node: string) => void,
-  ) {
+  constructor(deps: PlacementDeps, inFlight: InFlight, reservations: Reservations, hooks: Hooks) {
     this.#deps = deps;
     this.#inFlight = inFlight;
     this.#reservations = reservations;
-    this.#slotFreed = slotFreed;
-  }
-
-  /**
-   * Returns true if the home node has no free slot for the job. A job with `home: "avoid"` needs no slot there. Such
-   * jobs come from mpmake (the parallel make), which limits its local jobs itself.
-   */
-  isHomeFull({ home, exceeds }: PlacementRequest): boolean {
-    const { own, load, nowMs } = this.#deps;
-    const limit = slotLimit(load(own, nowMs())?.cores ?? 1, undefined, exceeds);
-    return home !== "avoid" && this.#reservations.own >= limit;
+    this.#hooks = hooks;
   }
 
   /**
@@ -61,15 +66,12 @@ export class Negotiation {
     choice: Choice,
     answers: Map<number, NodeReply>,
   ): Promise<Placed | undefined> {
-    const { decision, needs, architecture } = choice;
-    const { uid, exceeds, turn } = request;
+    const { decision, needs } = choice;
     if (decision.kind === "home") {
-      const job = this.#startOwn(needs);
+      const job = this.#startOwn(request);
       const end = this.#inFlight.start(this.#deps.own, { ...needs, startedAtMs: this.#deps.nowMs() });
       return this.#atHome(choice, answers, homeReason[decision.reason], { job, end });
     }
-    const ask: JobAsk = { ...needs, uid, architecture, ...(exceeds && { exceeds }) };
-    if (turn !== undefined) ask.turn = turn;
     // If other placements are in progress, query only the best node at first. The next best nodes are probably the
     // first choices of those other jobs, and extra reservations would make all nodes look busy.
     const isBurst = this.#asking > 0;
@@ -80,11 +82,10 @@ export class Negotiation {
     for (let first = 0; first < choice.ranked.length;) {
       const asked = choice.ranked.slice(first, first + (isBurst && first === 0 ? 1 : askedAtOnce));
       first += asked.length;
-      const winner = await this.#askAll({ asked, home }, ask, request, answers);
+      const winner = await this.#askAll({ asked, home }, request, answers);
       if (winner === undefined) continue;
       const { job, end } = winner;
-      if (job)
-        return this.#atHome(choice, answers, "selected the home node: no other node is better", { job, end });
+      if (job) return this.#atHome(choice, answers, homeReason.replies, { job, end });
       return this.#elsewhere(choice, answers, winner);
     }
     return undefined;
@@ -97,7 +98,6 @@ export class Negotiation {
     job.end = (nowMs) => {
       end(nowMs);
       started.end(nowMs);
-      this.#slotFreed(this.#deps.member(this.#deps.own)?.name ?? "");
     };
     return { kind: "home", job, why: (width) => whyTable(choice, outcome, width) };
   }
@@ -118,7 +118,7 @@ export class Negotiation {
         end(this.#deps.nowMs());
         // If the job was never sent, its reservation would occupy the slot until it expires.
         this.#letGo(candidate.id, reservation);
-        this.#slotFreed(candidate.name);
+        this.#hooks.slotFreed(candidate.name);
       },
       why: (width) => whyTable(choice, outcome, width),
     };
@@ -126,17 +126,17 @@ export class Negotiation {
 
   async #askAll(
     { asked, home }: { asked: readonly Candidate[]; home: Candidate | undefined },
-    ask: JobAsk,
     request: PlacementRequest,
     answers: Map<number, NodeReply>,
   ): Promise<Winner | undefined> {
     const { own, nowMs } = this.#deps;
+    const needs = needsOf(request);
     const [first] = asked;
     const sentBefore = new Map(asked.map(({ id }) => [id, this.#inFlight.coresOn(id)]));
     // Count the job on the best candidate provisionally, so that concurrent placements prefer other nodes.
-    const unsure = first && this.#count(first.id, ask);
+    const unsure = first && this.#count(first.id, request);
     this.#asking += 1;
-    const answered = await Promise.all(asked.map((one) => this.#answerOf(one, ask, answers)));
+    const answered = await Promise.all(asked.map((one) => this.#answerOf(one, request, answers)));
     this.#asking -= 1;
     unsure?.(nowMs());
     const heard = answered.filter((one) => one !== undefined);
@@ -144,31 +144,26 @@ export class Negotiation {
     const willing = heard
       .map((one) => ({ ...one, now: this.#estimateOf(one, sentBefore.get(one.candidate.id) ?? 0) }))
       // Check the home node again: other jobs may have taken its slots or memory while this job waited for the replies.
-      .filter(
-        ({ candidate, now }) =>
-          !candidate.home ||
-          (!this.isHomeFull(request) && (request.memoryMiB === undefined || fits(now, ask))),
-      )
+      .filter(({ candidate }) => !candidate.home || this.#hooks.homeRefusal(request) === undefined)
       .map((one) => ({
         ...one,
-        score: scoreOf(costOf(one.now, ask, one.candidate.serves), one.candidate.home, request),
+        score: scoreOf(costOf(one.now, needs, one.candidate.serves), one.candidate.home, request),
       }))
       .toSorted((left, right) => left.score - right.score);
     const [best, ...rest] = willing;
     for (const { candidate, answer } of rest) this.#letGo(candidate.id, answer.reservation);
     if (best === undefined) return undefined;
     const { candidate, answer } = best;
-    const { memoryMiB, cores } = ask;
     // Record the job before the next `await`. Otherwise, concurrent placements would still see the home node as idle.
-    const job = candidate.id === own ? this.#startOwn({ memoryMiB, cores }) : undefined;
-    const end = this.#inFlight.start(candidate.id, { memoryMiB, cores, startedAtMs: nowMs() });
+    const job = candidate.id === own ? this.#startOwn(request) : undefined;
+    const end = this.#inFlight.start(candidate.id, { ...needs, startedAtMs: nowMs() });
     return { candidate, reservation: answer.reservation, job, end };
   }
 
   /** Provisionally adds a job to a node's estimated load, and returns a function that removes the job again. */
-  #count(id: number, needs: JobNeeds): (nowMs: number) => void {
-    if (id === this.#deps.own) return this.#startOwn(needs).end;
-    return this.#inFlight.start(id, { ...needs, startedAtMs: this.#deps.nowMs() });
+  #count(id: number, request: PlacementRequest): (nowMs: number) => void {
+    if (id === this.#deps.own) return this.#startOwn(request).end;
+    return this.#inFlight.start(id, { ...needsOf(request), startedAtMs: this.#deps.nowMs() });
   }
 
   /**
@@ -189,11 +184,13 @@ export class Negotiation {
    */
   async #answerOf(
     candidate: Candidate,
-    ask: JobAsk,
+    request: PlacementRequest,
     answers: Map<number, NodeReply>,
   ): Promise<Willing | undefined> {
     try {
-      const answer = candidate.home ? willingHome(candidate).answer : await this.#deps.ask(candidate.id, ask);
+      const answer = candidate.home
+        ? willingHome(candidate).answer
+        : await this.#deps.ask(candidate.id, askOf(request, candidate.id));
       answers.set(candidate.id, answer);
       return answer.kind === "accepted" ? { candidate, answer } : undefined;
     } catch (error) {
@@ -209,8 +206,9 @@ export class Negotiation {
     if (member !== this.#deps.own) this.#deps.release(member, reservation);
   }
 
-  #startOwn(needs: JobNeeds): RunningJob {
-    return this.#reservations.startOwn(needs, this.#deps.own, this.#deps.nowMs());
+  #startOwn(request: PlacementRequest): RunningJob {
+    const { own, nowMs } = this.#deps;
+    return this.#reservations.startOwn(askOf(request, own), own, nowMs());
   }
 }
 

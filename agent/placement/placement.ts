@@ -1,29 +1,39 @@
 import { architectureOfMember } from "../../common/architecture.ts";
 import type { JobsReport } from "../../common/contract.ts";
-import { type Choice, type Chooser, choose, withoutBusyHome } from "./choose.ts";
+import { askedAtOnce, type Choice, type Chooser, choose, withoutBusyHome } from "./choose.ts";
 import { ClusterView } from "./cluster-view.ts";
 import { CommandMemory } from "./command-memory.ts";
 import type { LocalJobsReport, Placed, PlacementDeps, PlaceOptions } from "./deps.ts";
 import { Enrolments } from "./enrolments.ts";
+import { Holds } from "./holds.ts";
 import { InFlight } from "./in-flight.ts";
 import { reportOf } from "./jobs-report.ts";
-import { Negotiation } from "./negotiation.ts";
+import { askOf, Negotiation } from "./negotiation.ts";
 import { queueNumber, retryDelayMs, type WaitingJob, WaitingJobs } from "./queue.ts";
-import { type JobNeeds, type PlacementRequest, type Turn, unknownJobMiB } from "./request.ts";
+import {
+  type JobNeeds,
+  mostOfNode,
+  needsOf,
+  passingRefusals,
+  type PlacementRefusal,
+  type PlacementRequest,
+  type Turn,
+} from "./request.ts";
 import { type Reply, type Host, type JobAsk, Reservations, type RunningJob } from "./reserve.ts";
-import { waitsInTurn } from "./waitlist.ts";
-import { type Replies, lacksMemory, type NodeReply, mayPass, nowhereText, whyTable } from "./why.ts";
+import { reserves, waitsInTurn } from "./waitlist.ts";
+import {
+  type Replies,
+  lacksGuessedMemory,
+  type NodeReply,
+  mayPass,
+  nowhereText,
+  refusalsOf,
+  tooManyCoresText,
+  whyTable,
+} from "./why.ts";
 
-/**
- * How long a job waits for other nodes before it runs on a busy home node (`#placeOverflow`), or before its memory
- * estimate is lowered (`#lowered`).
- */
+/** How long a job waits for other nodes before it runs on a busy home node (`#placeOverflow`). */
 const patienceMs = 2000;
-
-/**
- * The memory that is estimated from a command's earlier jobs is capped at this fraction of the largest node's memory.
- */
-const mostOfNode = 0.75;
 
 /** Selects nodes for jobs submitted here, and handles reservation requests from other members. */
 export class Placement {
@@ -32,6 +42,7 @@ export class Placement {
   readonly #reservations = new Reservations();
   readonly #memory = new CommandMemory();
   readonly #enrolments = new Enrolments();
+  readonly #holds = new Holds();
   readonly #view: ClusterView;
   readonly #waiting: WaitingJobs;
   readonly #negotiation: Negotiation;
@@ -44,10 +55,21 @@ export class Placement {
     this.#deps = deps;
     const estimate = this.#reservations.estimate.bind(this.#reservations);
     this.#view = new ClusterView({ ...deps, estimate });
-    this.#waiting = new WaitingJobs(deps.sleep, (node, queue) => this.#decline(node, queue));
-    this.#negotiation = new Negotiation(deps, this.inFlight, this.#reservations, (node) =>
-      this.#waiting.wake(node),
+    this.#waiting = new WaitingJobs(
+      deps.sleep,
+      (node, queue) => this.#decline(node, queue),
+      (queue) => {
+        for (const node of new Set([deps.own, ...this.#holds.end(queue)])) this.#decline(node, queue);
+      },
     );
+    this.#negotiation = new Negotiation(deps, this.inFlight, this.#reservations, {
+      homeRefusal: (request) => this.#homeRefusal(request),
+      slotFreed: (node) => this.#waiting.wake(node),
+    });
+    this.#reservations.onEnd = () => {
+      this.#waiting.wake(deps.member(deps.own)?.name ?? "");
+      this.#offerSlot();
+    };
   }
 
   /**
@@ -56,16 +78,15 @@ export class Placement {
    */
   async place(asked: PlacementRequest, options: PlaceOptions): Promise<Placed> {
     const architecture = asked.architecture ?? architectureOfMember(this.#deps.member(this.#deps.own));
-    const request = { ...asked, architecture };
-    const sized = this.#sized(request, options.command);
-    if (request.home === "avoid") return await this.#placeOverflow(sized, options.signal);
-    if (request.wait === "never") return (await this.#attempt(sized)).placed;
-    if (request.wait === "now") return (await this.#attemptAtOnce(request, sized)).placed;
-    const job = this.#waitingJob(request, sized, options.signal);
+    const request = this.#sized({ ...asked, architecture }, options.command);
+    if (request.home === "avoid") return await this.#placeOverflow(request, options.signal);
+    if (request.wait === "now") return (await this.#attemptAtOnce(request)).placed;
+    const job = this.#waitingJob(request, options.signal);
+    if (request.wait === "never") return await this.#foresee(request, job);
     const ahead = this.#waiting.ahead(job);
     const result = ahead === undefined || this.#isTooLarge(request) ? await job.attempt() : ahead;
     if (result.kind !== "blocked") return result;
-    options.waits?.(`waiting: ${result.message}`);
+    options.waits?.(`waiting: ${result.message}`, result.isGuess);
     return await this.#waiting.wait(job, result);
   }
 
@@ -104,19 +125,16 @@ export class Placement {
    */
   claim(reservation: number, from: number): RunningJob | undefined {
     if (this.#deps.member(this.#deps.own)?.evicts) return undefined;
-    const job = this.#reservations.claim(reservation, from, this.#deps.nowMs());
-    if (job === undefined) return undefined;
-    const { end } = job;
-    job.end = (nowMs) => {
-      end(nowMs);
-      this.#offerSlot();
-    };
-    return job;
+    return this.#reservations.claim(reservation, from, this.#deps.nowMs());
   }
 
-  /** Records the start of a local job. */
-  startOwn(needs: JobNeeds): RunningJob {
-    return this.#reservations.startOwn(needs, this.#deps.own, this.#deps.nowMs());
+  /**
+   * Records a job that runs here without having been placed, such as one that has outlived the previous agent. It gets
+   * its `needs` even if they exceed what is free. `from` is the member that has submitted it.
+   */
+  adopt(needs: JobNeeds, from = this.#deps.own): RunningJob {
+    const { own, nowMs } = this.#deps;
+    return this.#reservations.startOwn(needs, from, nowMs(), from !== own);
   }
 
   /** Records the peak memory of a command's job. */
@@ -153,10 +171,26 @@ export class Placement {
     return reportOf(counted, { member: member(own), load: load(own, nowMs()), leaving: this.#leaving });
   }
 
-  #waitingJob(request: PlacementRequest, guessed: PlacementRequest, signal: AbortSignal): WaitingJob {
-    const { uid, architecture, nodes, ticket, memoryMiB } = request;
+  /** Returns what would happen to a job, without giving it a position in any queue. */
+  async #foresee(request: PlacementRequest, job: WaitingJob): Promise<Placed> {
+    let result = await this.#attempt(request);
+    if (result.passes !== undefined && request.isNested === true)
+      result = await this.#attemptAtOnce(request, true);
+    else if (result.passes !== undefined && needsOf(request).script !== undefined) {
+      const ids = result.choice.excluded.flatMap(({ id, refusal }) => (refusal === "memory" ? id : []));
+      const second = await this.#askFullNodes(request, ids.slice(0, askedAtOnce));
+      if (second.placed !== undefined) return second.placed;
+    }
+    const { placed, passes } = result;
+    return placed.kind === "nowhere" && passes !== undefined
+      ? { ...placed, ahead: this.#waiting.count(job) }
+      : placed;
+  }
+
+  #waitingJob(request: PlacementRequest, signal: AbortSignal): WaitingJob {
+    const { uid, architecture, nodes, ticket, isNested = false } = request;
     const { nowMs } = this.#deps;
-    const key = `${uid} ${architecture} ${nodes?.join() ?? "*"}`;
+    const key = `${uid} ${architecture} ${nodes?.join() ?? "*"} ${isNested} ${sizeClassOf(needsOf(request))}`;
     const queue = queueNumber(key);
     const submittedAtMs = ticket === undefined ? nowMs() : (ticket.submittedAtMs ??= nowMs());
     // An attempt can take seconds, so each request reads the clock.
@@ -166,40 +200,58 @@ export class Placement {
         return nowMs() - submittedAtMs;
       },
     };
-    const untilMs = nowMs() + patienceMs;
-    let sized = guessed;
     const attempt: WaitingJob["attempt"] = async (offers) => {
       const { placed, choice, answers, passes } = await (ticket?.isNeeded === true
-        ? this.#attemptAtOnce(request, sized)
-        : this.#attemptInTurn({ ...sized, turn }, offers));
+        ? this.#attemptAtOnce(request, true)
+        : offers === undefined
+          ? this.#attempt({ ...request, turn })
+          : this.#attemptQueued({ ...request, turn, isUrgent: isNested }, offers));
       if (placed.kind !== "nowhere" || passes === undefined) return placed;
-      if (memoryMiB === undefined && nowMs() >= untilMs) sized = this.#lowered(sized, choice);
-      return { kind: "blocked", message: placed.message, lacksMemory: lacksMemory(choice, answers) };
+      const isGuess = choice.needs.script !== undefined && lacksGuessedMemory(choice, answers);
+      return { kind: "blocked", message: placed.message, isGuess };
     };
     this.#lastOrder += 1;
     const order = ticket === undefined ? this.#lastOrder : (ticket.order ??= this.#lastOrder);
-    return { key, queue, nodes, order, memoryMiB: memoryMiB ?? 0, ticket, signal, attempt };
+    return { key, queue, nodes, order, ticket, signal, attempt };
   }
 
   /**
-   * Tries to place a job that may wait. A job that is already in a queue, and so has `offers`, also asks nodes that seem
-   * full: those that have offered a slot, and some that do not have the queue on their waitlist yet.
+   * Tries to place the first job of a queue. It also asks nodes that seem full: those that have offered a slot, and some
+   * that do not have the queue on their waitlist yet.
    */
-  async #attemptInTurn(request: PlacementRequest & { turn: Turn }, offers?: Set<number>): Promise<Attempt> {
+  async #attemptQueued(queued: PlacementRequest & { turn: Turn }, offers: Set<number>): Promise<Attempt> {
+    const { own, nowMs } = this.#deps;
+    const { queue } = queued.turn;
+    const request = { ...queued, holdsOn: this.#holds.of(queue) };
     const first = await this.#attempt(request);
-    if (offers === undefined || first.passes === undefined) return first;
-    const { own, member, nowMs } = this.#deps;
-    const { queue } = request.turn;
+    if (first.passes === undefined) return first;
+    const refusals = refusalsOf(first.choice, first.answers);
+    this.#noteRefusals(request, first, ["full"]);
+    const full = refusals.flatMap(({ id, refusal }) => (waitsInTurn(refusal) ? id : []));
+    if (reserves(first.choice.needs)) {
+      const candidates = (): number[] => this.#view.largeEnough(full, first.choice.needs.memoryMiB, nowMs());
+      for (const id of this.#holds.extend(queue, request.turn.waitedMs, candidates))
+        this.#enrolments.forget(queue, id);
+      request.holdsOn = this.#holds.of(queue);
+      const atHome = refusals.find(({ id }) => id === own)?.refusal ?? "full";
+      const isCandidate =
+        refusals.some(({ id }) => id === own) || first.choice.ranked.some(({ home }) => home);
+      if (isCandidate)
+        this.#reservations.waitlist.record(
+          { ...askOf(request, own), from: own, isOwn: true },
+          atHome,
+          nowMs(),
+        );
+    }
     const offered = [...offers];
     offers.clear();
-    const full = first.choice.excluded.filter(({ id, refusal }) => id !== own && waitsInTurn(refusal));
-    const ids = [...offered, ...this.#enrolments.takeDue(queue, full, nowMs())];
+    const unasked = new Set(
+      [...request.holdsOn, ...full].filter((id) => id !== own && !first.answers.has(id)),
+    );
+    const ids = [...offered, ...this.#enrolments.takeDue(queue, unasked, nowMs())];
     if (ids.length === 0) return first;
-    const nodes = ids.flatMap((id) => member(id)?.name ?? []);
-    const chooser = { ...this.#chooser(request), asksFullNodes: true };
-    const choice = choose(request, this.#view.all(nowMs(), nodes), chooser);
-    const answers = new Map<number, NodeReply>();
-    const placed = await this.#negotiation.carryOut(request, choice, answers);
+    const { placed, choice, answers } = await this.#askFullNodes(request, ids);
+    this.#noteRefusals(request, { choice, answers }, ["full", "memory"]);
     for (const id of ids.filter((each) => !answers.has(each))) {
       // The next job of the queue gets what this one did not need.
       if (placed !== undefined && offered.includes(id)) offers.add(id);
@@ -209,6 +261,31 @@ export class Placement {
     if (placed?.kind !== "node") return first;
     this.#enrolments.forget(queue, placed.member);
     return { placed, choice, answers, passes: undefined };
+  }
+
+  async #askFullNodes(
+    request: PlacementRequest,
+    ids: readonly number[],
+  ): Promise<{ placed: Placed | undefined; choice: Choice; answers: Replies }> {
+    const { own, member, nowMs } = this.#deps;
+    const nodes = ids.flatMap((id) => (id === own ? [] : (member(id)?.name ?? [])));
+    const chooser = { ...this.#chooser(request), knownRefusal: () => undefined, asksFullNodes: true };
+    const choice = choose(request, this.#view.all(nowMs(), nodes), chooser);
+    const answers = new Map<number, NodeReply>();
+    return { placed: await this.#negotiation.carryOut(request, choice, answers), choice, answers };
+  }
+
+  /** Remembers the refusals other than those that gossip has `shown`, and gives up the nodes that can no longer run the job. */
+  #noteRefusals(
+    { turn }: { turn: Turn },
+    { choice, answers }: Pick<Attempt, "choice" | "answers">,
+    shown: readonly PlacementRefusal[],
+  ): void {
+    for (const { id, refusal } of refusalsOf(choice, answers)) {
+      if (!waitsInTurn(refusal)) this.#holds.drop(turn.queue, id);
+      else if (answers.has(id) && !shown.includes(refusal))
+        this.#enrolments.refused(turn.queue, id, refusal, this.#deps.nowMs());
+    }
   }
 
   /**
@@ -228,17 +305,27 @@ export class Placement {
 
   /**
    * Places a job that must start now, ignoring the default slot limits. If the first attempt fails for a temporary
-   * reason, a second attempt ignores the estimated memory requirement. If a running job depends on this job, the second
-   * attempt also ignores the administrator's job limits.
+   * reason, a second attempt ignores reserved cores and the estimate of its memory. If a running job depends on this job,
+   * the second attempt also ignores the administrator's job limits.
    */
-  async #attemptAtOnce(request: PlacementRequest, sized: PlacementRequest): Promise<Attempt> {
-    const first = await this.#attempt({ ...sized, exceeds: "default" });
+  async #attemptAtOnce(request: PlacementRequest, isNeeded = false): Promise<Attempt> {
+    const first = await this.#attempt({ ...request, exceeds: "default" });
     if (first.passes === undefined) return first;
-    const exceeds = request.ticket?.isNeeded === true ? "any" : "default";
-    return await this.#attempt({ ...request, memoryMiB: request.memoryMiB ?? 0, exceeds });
+    const guess = { memoryMiB: 0, script: 0 };
+    return await this.#attempt({ ...request, guess, isUrgent: true, exceeds: isNeeded ? "any" : "default" });
   }
 
+  /** A job that was accepted before its home node was drained starts there only if it can never start elsewhere. */
   async #attempt(request: PlacementRequest, narrowed = (choice: Choice): Choice => choice): Promise<Attempt> {
+    const { own, member } = this.#deps;
+    if (member(own)?.closed !== undefined && request.home !== "avoid" && request.exceeds === undefined) {
+      const elsewhere = await this.#attemptOnce({ ...request, leavesHome: true }, narrowed);
+      if (elsewhere.placed.kind !== "nowhere" || elsewhere.passes !== undefined) return elsewhere;
+    }
+    return await this.#attemptOnce(request, narrowed);
+  }
+
+  async #attemptOnce(request: PlacementRequest, narrowed: (choice: Choice) => Choice): Promise<Attempt> {
     for (let amongAll = false; ; amongAll = true) {
       const choice = narrowed(this.#choose(request, amongAll));
       const answers = new Map<number, NodeReply>();
@@ -256,13 +343,22 @@ export class Placement {
     const isTooLarge = capacityMiB !== undefined && capacityMiB < memoryMiB;
     const message = isTooLarge
       ? `no node can accept the job: it needs ${memoryMiB} MiB of memory, and the largest machine that may run it has ${capacityMiB} MiB for jobs`
-      : nowhereText(choice, answers);
+      : (this.#tooManyCoresText(choice) ?? nowhereText(choice, answers));
     const placed: Placed = { kind: "nowhere", message, why: (width) => whyTable(choice, { answers }, width) };
     // If the home node was a candidate, another job took the home node's last slot or memory during the requests. That
     // is temporary, so a retry may succeed.
     const lostHome = request.home !== "avoid" && choice.ranked.some(({ home }) => home);
     const passes = lostHome ? "refusals" : mayPass(choice, answers);
     return { placed, choice, answers, passes: capacityMiB === undefined || isTooLarge ? undefined : passes };
+  }
+
+  #tooManyCoresText({ ranked, excluded, needs }: Choice): string | undefined {
+    if (ranked.length > 0 || excluded.some(({ refusal }) => passingRefusals.has(refusal))) return undefined;
+    const { load, nowMs } = this.#deps;
+    const sizes = excluded.flatMap(({ id, refusal }) =>
+      refusal === "small" ? (load(id, nowMs())?.cores ?? []) : [],
+    );
+    return sizes.length === 0 ? undefined : tooManyCoresText(needs.cores, Math.max(...sizes));
   }
 
   #isTooLarge(request: PlacementRequest): boolean {
@@ -286,8 +382,21 @@ export class Placement {
 
   #chooser(request: PlacementRequest): Chooser {
     const { own, chance, nowMs } = this.#deps;
-    const isHomeFull = this.#negotiation.isHomeFull(request);
-    return { home: own, inFlight: this.inFlight, isHomeFull, nowMs: nowMs(), chance };
+    const { turn, holdsOn } = request;
+    const knownRefusal = (id: number): PlacementRefusal | undefined => {
+      if (id === own) return this.#homeRefusal(request);
+      // Only a job in a queue has `holdsOn`, and only a queue can take the offer that ends a refusal.
+      return turn && holdsOn && this.#enrolments.refusalOf(turn.queue, id, nowMs());
+    };
+    return { home: own, inFlight: this.inFlight, knownRefusal, nowMs: nowMs(), chance };
+  }
+
+  /** A job with `home: "avoid"` needs nothing here, because mpmake limits its local jobs itself. */
+  #homeRefusal(request: PlacementRequest): PlacementRefusal | undefined {
+    if (request.leavesHome === true) return "draining";
+    const { own, nowMs } = this.#deps;
+    const host = request.home === "avoid" ? undefined : this.#host();
+    return host && this.#reservations.ownRefusal(askOf(request, own), own, host, nowMs());
   }
 
   #offerSlot(): void {
@@ -298,7 +407,8 @@ export class Placement {
 
   #decline(node: number, queue: number): void {
     this.#enrolments.forget(queue, node);
-    this.#deps.decline(node, queue);
+    if (node === this.#deps.own) this.declined(queue, node);
+    else this.#deps.decline(node, queue);
   }
 
   #host(): Host | undefined {
@@ -318,19 +428,17 @@ export class Placement {
     if (expected === undefined) return request;
     const enoughMiB = Math.ceil(expected / mostOfNode);
     const largestMiB = this.#view.largestRoomMiB(enoughMiB, this.#deps.nowMs(), request);
-    return { ...request, memoryMiB: Math.min(expected, Math.floor(largestMiB * mostOfNode)) };
+    const memoryMiB = Math.min(expected, Math.floor(largestMiB * mostOfNode));
+    return { ...request, guess: { memoryMiB, script: queueNumber(`${request.uid} ${command}`) } };
   }
+}
 
-  /**
-   * Lowers the memory estimate to what an idle node has available. The OS and files in RAM use memory too, so the job
-   * could otherwise wait forever.
-   */
-  #lowered(request: PlacementRequest, choice: Choice): PlacementRequest {
-    if (choice.needs.memoryMiB <= unknownJobMiB) return request;
-    const roomMiB = this.#view.roomWithoutJobsMiB(choice, this.#deps.nowMs());
-    if (roomMiB === undefined || roomMiB < unknownJobMiB) return request;
-    return { ...request, memoryMiB: Math.min(choice.needs.memoryMiB, roomMiB) };
-  }
+/**
+ * Returns a name for needs that are so alike that their jobs can share a queue. Declared sizes are rounded to a quarter
+ * of a doubling, so that a thousand different ones do not make a thousand queues.
+ */
+function sizeClassOf({ reservedCores, reservesMemory, memoryMiB, script }: JobNeeds): string {
+  return [reservedCores, reservesMemory && Math.ceil(4 * Math.log2(memoryMiB)), script].join();
 }
 
 /** The result of one attempt to place a job. */

@@ -1,15 +1,13 @@
 import type { Placed, PlacementDeps } from "./deps.ts";
 import type { Ticket } from "./request.ts";
 
-/**
- * The result of an attempt that found no node for now. `lacksMemory` is true if a node had a free slot but too little
- * memory, so that a smaller job may still start.
- */
-export type Blocked = { kind: "blocked"; message: string; lacksMemory: boolean };
+/** The result of an attempt that found no node for now. `isGuess`: an estimate of the job's memory is a cause. */
+export type Blocked = { kind: "blocked"; message: string; isGuess: boolean };
 
 export type WaitingJob = {
   /**
-   * Identifies the job's queue. Jobs have the same key if they have the same user, architecture and permitted nodes.
+   * Identifies the job's queue. Jobs have the same key if they have the same user, architecture and permitted nodes,
+   * and about the same needs.
    */
   key: string;
   /** Identifies the job's queue to other nodes; see `queueNumber`. */
@@ -17,8 +15,6 @@ export type WaitingJob = {
   /** The names of the nodes that may run the job, or undefined if all nodes may. */
   nodes: readonly string[] | undefined;
   order: number;
-  /** The memory that the user requested for the job, or 0 if the user specified none. */
-  memoryMiB: number;
   ticket: Ticket | undefined;
   signal: AbortSignal;
   /** `offers`: the nodes that hold a slot for the job's queue. The attempt removes those that it has answered. */
@@ -38,9 +34,9 @@ type Line = {
   /** The queued jobs, oldest first. */
   waiters: Waiter[];
   /** The reason why the last attempt to place a job from this queue failed. */
-  message: string;
-  /** The memory threshold of the queue: jobs that require at least this much cannot start now. */
-  blockedMiB: number;
+  blocked: Blocked;
+  /** Whether the first job has left `waiters` for an attempt. */
+  isTrying: boolean;
   wake: () => void;
 };
 
@@ -61,24 +57,33 @@ export function queueNumber(key: string): number {
 
 /**
  * Holds the jobs that wait for a slot, in one queue per `WaitingJob.key`. Only the oldest job in each queue is retried,
- * so more waiting jobs do not cause more attempts. The exception is an oldest job that waits for memory. Smaller jobs
- * are then tried too and may start first, because the memory may never become free.
+ * so more waiting jobs do not cause more attempts.
  */
 export class WaitingJobs {
   readonly #sleep: PlacementDeps["sleep"];
   readonly #decline: PlacementDeps["decline"];
+  readonly #emptied: (queue: number) => void;
   readonly #lines = new Map<string | Waiter, Line>();
 
-  constructor(sleep: PlacementDeps["sleep"], decline: PlacementDeps["decline"]) {
+  constructor(
+    sleep: PlacementDeps["sleep"],
+    decline: PlacementDeps["decline"],
+    emptied: (queue: number) => void,
+  ) {
+    this.#emptied = emptied;
     this.#sleep = sleep;
     this.#decline = decline;
   }
 
   /** Returns the reason why a new job must wait behind queued jobs, or undefined if it may be placed at once. */
-  ahead({ key, memoryMiB }: WaitingJob): Blocked | undefined {
+  ahead({ key }: WaitingJob): Blocked | undefined {
+    return this.#lines.get(key)?.blocked;
+  }
+
+  /** Returns the number of jobs in a job's queue. */
+  count({ key }: WaitingJob): number {
     const line = this.#lines.get(key);
-    if (line === undefined || memoryMiB < line.blockedMiB) return undefined;
-    return { kind: "blocked", message: line.message, lacksMemory: line.blockedMiB > 0 };
+    return line === undefined ? 0 : line.waiters.length + Number(line.isTrying);
   }
 
   /** Queues a job and retries it until the result is no longer `blocked`. Rejects when the job's signal aborts. */
@@ -128,8 +133,8 @@ export class WaitingJobs {
       offers: new Set<number>(),
       nodes: waiter.nodes && new Set(waiter.nodes),
       waiters: [],
-      message: blocked.message,
-      blockedMiB: blocked.lacksMemory ? waiter.memoryMiB : 0,
+      blocked,
+      isTrying: false,
       wake: () => undefined,
     };
     line.waiters.splice(line.waiters.findLastIndex(({ order }) => order < waiter.order) + 1, 0, waiter);
@@ -151,29 +156,29 @@ export class WaitingJobs {
       if (await this.#tryInOrder(line)) round = -1;
     }
     this.#lines.delete(key);
-    if (line.queue !== undefined) for (const node of line.offers) this.#decline(node, line.queue);
+    if (line.queue === undefined) return;
+    for (const node of line.offers) this.#decline(node, line.queue);
+    this.#emptied(line.queue);
   }
 
   /** Tries to place the queued jobs, oldest first. Returns true if at least one job has left the queue. */
   async #tryInOrder(line: Line): Promise<boolean> {
     let hasMoved = false;
-    let blockedMiB = Infinity;
-    const next = (): Waiter | undefined => line.waiters.find(({ memoryMiB }) => memoryMiB < blockedMiB);
-    for (let waiter = next(); waiter !== undefined; waiter = next()) {
+    for (let [waiter] = line.waiters; waiter !== undefined; [waiter] = line.waiters) {
       remove(waiter);
+      line.isTrying = true;
       const result = await waiter.attempt(line.offers).catch((error: unknown): undefined => {
         waiter.reject(error);
       });
+      line.isTrying = false;
       if (result?.kind === "blocked") {
-        blockedMiB = result.lacksMemory ? waiter.memoryMiB : 0;
-        line.message = result.message;
+        line.blocked = result;
         this.#add(waiter, result);
-        continue;
+        break;
       }
       hasMoved = true;
       if (result !== undefined) waiter.resolve(result);
     }
-    line.blockedMiB = blockedMiB;
     return hasMoved;
   }
 }

@@ -4,11 +4,14 @@ import type { JobArchitecture } from "../../common/architecture.ts";
 export type PlacementRequest = {
   /** The number of cores that the job keeps busy, at least 1. */
   cores: number;
-  /**
-   * The memory that the job needs, as specified by the user or estimated from earlier jobs of the same command. Absent
-   * if unknown.
-   */
+  /** True if the user has declared the cores, which are then reserved against other such jobs. */
+  reservesCores?: boolean;
+  /** The memory that the user has declared. */
   memoryMiB?: number;
+  /** Placement fills this in from earlier jobs of the same script, unless the user has declared the memory. */
+  guess?: { memoryMiB: number; script: number };
+  /** True if the job was started by a running job, which may own the very cores that it would wait for. */
+  isNested?: boolean;
   /** The names of the permitted nodes. If absent, all nodes are permitted. */
   nodes?: readonly string[];
   /** The processor architecture that the job requires. The default is that of the home node. */
@@ -18,7 +21,7 @@ export type PlacementRequest = {
   uid: number;
   home: HomeRule;
   /**
-   * What to do if all slots are in use. `never`: fail instead of waiting. `now`: start the job anyway. If absent, the
+   * What to do if all slots are in use. `never`: only report that the job would wait. `now`: start the job anyway. If absent, the
    * job waits for a slot.
    */
   wait?: "never" | "now";
@@ -27,6 +30,12 @@ export type PlacementRequest = {
   exceeds?: Excess;
   /** Placement fills this in for a job that waits if no node accepts it. */
   turn?: Turn;
+  /** The nodes that are to keep space for the waiting job. Placement fills this in. */
+  holdsOn?: ReadonlySet<number>;
+  /** Placement sets this for a job that waits neither for reserved cores nor for what is kept for older jobs. */
+  isUrgent?: boolean;
+  /** Placement sets this while it looks for another node than a drained home node. */
+  leavesHome?: boolean;
 };
 
 /**
@@ -71,11 +80,32 @@ export type HomeRule = "prefer" | "allow" | "avoid";
  */
 export const unknownJobMiB = 128;
 
-export type JobNeeds = { cores: number; memoryMiB: number };
+export type JobNeeds = {
+  /** The load that the job is expected to add. */
+  cores: number;
+  memoryMiB: number;
+  /** The cores that the user has declared. */
+  reservedCores?: number;
+  /** True if the user has declared `memoryMiB`. */
+  reservesMemory?: boolean;
+  /** Identifies the user and script if `memoryMiB` is an estimate above `unknownJobMiB`. */
+  script?: number;
+};
 
-export function needsOf(request: Pick<PlacementRequest, "cores" | "memoryMiB">): JobNeeds {
-  return { cores: Math.max(1, request.cores), memoryMiB: request.memoryMiB ?? unknownJobMiB };
+export function needsOf(
+  request: Pick<PlacementRequest, "cores" | "reservesCores" | "memoryMiB" | "guess">,
+): JobNeeds {
+  const { memoryMiB, guess } = request;
+  const cores = Math.max(1, request.cores);
+  const needs: JobNeeds = { cores, memoryMiB: memoryMiB ?? guess?.memoryMiB ?? unknownJobMiB };
+  if (request.reservesCores === true) needs.reservedCores = cores;
+  if (memoryMiB !== undefined) needs.reservesMemory = true;
+  else if (guess !== undefined && guess.memoryMiB > unknownJobMiB) needs.script = guess.script;
+  return needs;
 }
+
+/** An estimate is at most this fraction of the memory that the largest permitted node has for jobs. */
+export const mostOfNode = 0.75;
 
 /** The reasons why a node cannot accept a job. `refusalText` below explains each one. */
 export type PlacementRefusal =
@@ -90,7 +120,10 @@ export type PlacementRefusal =
   | "memory"
   | "swapping"
   | "user"
-  | "architecture";
+  | "architecture"
+  | "small"
+  | "cores"
+  | "held";
 
 /** The text of each refusal, which follows the node's name in messages. */
 export const refusalText: Readonly<Record<PlacementRefusal, string>> = {
@@ -106,6 +139,9 @@ export const refusalText: Readonly<Record<PlacementRefusal, string>> = {
   swapping: "is low on memory and swapping",
   user: "does not accept jobs from this user",
   architecture: "has another architecture",
+  small: "has too few cores",
+  cores: "does not have enough unreserved cores",
+  held: "keeps its free cores or memory for an older job",
 };
 
 /** The refusals that are temporary. A job that gets one of them may wait and try again. */
@@ -115,4 +151,6 @@ export const passingRefusals: ReadonlySet<PlacementRefusal> = new Set([
   "full",
   "memory",
   "swapping",
+  "cores",
+  "held",
 ]);

@@ -1,11 +1,30 @@
-import { type Estimate, fits } from "./estimate.ts";
 import type { JobNeeds, PlacementRefusal, Turn } from "./request.ts";
 
 /** A queue of waiting jobs on the member `from`. */
 export type RemoteQueue = { from: number; queue: number };
 
+/** A job that wants to start on this node. `isOwn`: it was submitted here. `holds`: the node is to keep space for it. */
+export type Applicant = JobNeeds & {
+  from: number;
+  isOwn: boolean;
+  turn?: Turn;
+  holds?: boolean;
+  isUrgent?: boolean;
+};
+
 /** `sinceMs`: when the queue's first job was submitted, by this node's clock. */
-type Entry = RemoteQueue & { needs: JobNeeds; sinceMs: number; untilMs: number; isOffered: boolean };
+export type Entry = Applicant & RemoteQueue & { sinceMs: number; untilMs: number; isOffered: boolean };
+
+/** What younger jobs may still take without delaying an older one. Both numbers can be negative. */
+export type Spare = { cores: number; memoryMiB: number };
+
+/** The node's present state. */
+export type Capacity = {
+  nowMs: number;
+  /** Returns whether the job could start if no other were waiting. */
+  hasRoom: (entry: Entry) => boolean;
+  spareBeside: (entry: Entry) => Spare;
+};
 
 /** How long a queue stays on the list after its last request. */
 export const listedMs = 15_000;
@@ -18,12 +37,18 @@ const mostEntries = 4096;
 
 /** Returns whether a job that gets this refusal is put on the node's waitlist. */
 export function waitsInTurn(refusal: PlacementRefusal): boolean {
-  return refusal === "full" || refusal === "memory";
+  return refusal === "full" || refusal === "memory" || refusal === "cores" || refusal === "held";
+}
+
+/** Returns whether the user has declared the job's cores or memory. */
+export function reserves({ reservedCores, reservesMemory }: JobNeeds): boolean {
+  return reservedCores !== undefined || reservesMemory === true;
 }
 
 /**
- * Records the queues whose first job this node has refused for lack of a slot or of memory, so that the oldest job gets
- * the next slot, whichever machine it comes from. A job for which the memory does not suffice holds up no other.
+ * Records the queues whose first job this node has refused for lack of a slot, cores or memory, so that the oldest job
+ * starts next, whichever machine it comes from. Younger jobs pass one that does not fit yet. If that one holds this
+ * node, they get only what it will not need, so it starts at the latest when the jobs before it have ended.
  */
 export class Waitlist {
   readonly #entries = new Map<string, Entry>();
@@ -32,46 +57,42 @@ export class Waitlist {
     return this.#entries.size === 0;
   }
 
-  /**
-   * Records a request, and returns why it is refused: the node's own `refusal`, or "full" if an older job comes first. A
-   * request without a turn is not ordered, because its job does not wait here or its agent cannot take offers.
-   */
-  admit(
-    { turn, cores, memoryMiB }: JobNeeds & { turn?: Turn },
-    from: number,
-    {
-      refusal,
-      estimate,
-      nowMs,
-    }: { refusal: PlacementRefusal | undefined; estimate: Estimate; nowMs: number },
-  ): PlacementRefusal | undefined {
-    if (turn === undefined) return refusal;
-    const key = keyOf({ from, queue: turn.queue });
-    const wasListed = this.#entries.delete(key);
-    const sinceMs = nowMs - turn.waitedMs;
-    const isBehind = (this.#oldest(estimate, nowMs)?.sinceMs ?? Infinity) < sinceMs;
-    const result = refusal ?? (isBehind ? "full" : undefined);
-    // An accepted job may have others behind it, so its queue stays on the list until it declines an offer.
-    const isListed = result === undefined ? wasListed : waitsInTurn(result);
-    if (isListed && this.#entries.size < mostEntries) {
-      const times = { sinceMs, untilMs: nowMs + listedMs };
-      this.#entries.set(key, {
-        from,
-        queue: turn.queue,
-        needs: { cores, memoryMiB },
-        ...times,
-        isOffered: false,
-      });
-    }
-    return result;
+  /** Returns why a job must let older ones go first, if it must. */
+  refusal(job: Applicant, capacity: Capacity): PlacementRefusal | undefined {
+    if (this.isEmpty) return undefined;
+    const { from, turn } = job;
+    const sinceMs = capacity.nowMs - (turn?.waitedMs ?? 0);
+    const isOlder = (entry: Entry): boolean =>
+      entry.sinceMs < sinceMs && !(entry.from === from && entry.queue === turn?.queue);
+    const { ready, spare } = this.#survey(capacity, isOlder);
+    // A job that declares nothing gets a refusal that agents without reservations understand too.
+    if (exceeds(job, spare)) return reserves(job) ? "held" : "full";
+    // A request without a turn is not ordered, because its job does not wait here.
+    return turn !== undefined && ready.some((entry) => competes(entry, job)) ? "full" : undefined;
   }
 
-  /** Returns the queue that gets the next free slot, unless that queue has yet to reply to an offer. */
-  nextOffer(estimate: Estimate, nowMs: number): RemoteQueue | undefined {
-    const entry = this.#oldest(estimate, nowMs);
+  /** Records the result of a request. */
+  record(job: Applicant, refusal: PlacementRefusal | undefined, nowMs: number): void {
+    if (job.turn === undefined) return;
+    const { queue, waitedMs } = job.turn;
+    const key = keyOf({ from: job.from, queue });
+    const wasListed = this.#entries.delete(key);
+    // An accepted job may have others behind it, so its queue stays on the list until it declines an offer.
+    const isListed = refusal === undefined ? wasListed : waitsInTurn(refusal);
+    if (!isListed || this.#entries.size >= mostEntries) return;
+    const times = { sinceMs: nowMs - waitedMs, untilMs: nowMs + listedMs };
+    this.#entries.set(key, { ...job, queue, ...times, isOffered: false });
+  }
+
+  /** Returns the remote queue that gets the next free slot, unless that queue has yet to reply to an offer. */
+  nextOffer(capacity: Capacity): RemoteQueue | undefined {
+    const { ready } = this.#survey(capacity, () => true);
+    const entry = ready.find(
+      (each, at) => !each.isOwn && !ready.slice(0, at).some((older) => competes(older, each)),
+    );
     if (entry === undefined || entry.isOffered) return undefined;
     entry.isOffered = true;
-    entry.untilMs = nowMs + offerMs;
+    entry.untilMs = capacity.nowMs + offerMs;
     return entry;
   }
 
@@ -79,12 +100,20 @@ export class Waitlist {
     this.#entries.delete(keyOf(queue));
   }
 
-  #oldest(estimate: Estimate, nowMs: number): Entry | undefined {
-    this.#expire(nowMs);
-    let oldest: Entry | undefined;
-    for (const entry of this.#entries.values())
-      if (entry.sinceMs < (oldest?.sinceMs ?? Infinity) && fits(estimate, entry.needs)) oldest = entry;
-    return oldest;
+  /** Returns the selected jobs that can start now, oldest first, and what the other selected ones leave. */
+  #survey(capacity: Capacity, isSelected: (entry: Entry) => boolean): { ready: Entry[]; spare: Spare } {
+    this.#expire(capacity.nowMs);
+    const entries = this.#entries.values().filter(isSelected).toArray();
+    const ready: Entry[] = [];
+    const spare = { cores: Infinity, memoryMiB: Infinity };
+    for (const entry of entries.toSorted((left, right) => left.sinceMs - right.sinceMs)) {
+      if (capacity.hasRoom(entry) && !exceeds(entry, spare)) ready.push(entry);
+      if (entry.holds !== true) continue;
+      const { cores, memoryMiB } = capacity.spareBeside(entry);
+      spare.cores = Math.min(spare.cores, cores);
+      spare.memoryMiB = Math.min(spare.memoryMiB, memoryMiB);
+    }
+    return { ready, spare };
   }
 
   /** A member that has ignored an offer loses all its entries, so that each of them does not hold the slot in turn. */
@@ -94,6 +123,19 @@ export class Waitlist {
     const silent = new Set(expired.flatMap(({ from, isOffered }) => (isOffered ? [from] : [])));
     for (const entry of [...expired, ...entries.filter(({ from }) => silent.has(from))]) this.remove(entry);
   }
+}
+
+/** A job of unknown size is held back only while younger jobs already use more memory than is spare. */
+function exceeds({ reservedCores, reservesMemory, memoryMiB, isUrgent }: Applicant, spare: Spare): boolean {
+  if (isUrgent === true) return false;
+  return (reservedCores ?? -Infinity) > spare.cores || (reservesMemory ? memoryMiB : 0) > spare.memoryMiB;
+}
+
+/** Remote jobs share the slots. A machine's own jobs have separate ones, so they compete only for what both declare. */
+function competes(older: Applicant, younger: Applicant): boolean {
+  if (!older.isOwn && !younger.isOwn) return true;
+  const forCores = older.reservedCores !== undefined && younger.reservedCores !== undefined;
+  return forCores || (older.reservesMemory === true && younger.reservesMemory === true);
 }
 
 function keyOf({ from, queue }: RemoteQueue): string {

@@ -1,7 +1,8 @@
 import { type Column, plainTable } from "../../common/table.ts";
 import type { Candidate, Choice, Excluded } from "./choose.ts";
 import type { Reply } from "./reserve.ts";
-import { passingRefusals, refusalText } from "./request.ts";
+import { type JobNeeds, passingRefusals, type PlacementRefusal, refusalText } from "./request.ts";
+import { waitsInTurn } from "./waitlist.ts";
 
 export type NodeReply = Reply | { kind: "failed"; message: string };
 export type Replies = ReadonlyMap<number, NodeReply>;
@@ -58,8 +59,20 @@ export function whyTable(choice: Choice, outcome: Outcome, width?: number): stri
       ? [`required architecture: ${choice.architecture}; --architecture selects another`]
       : []),
     `assumed job requirements: ${choice.needs.cores} ${choice.needs.cores === 1 ? "core" : "cores"}, ${choice.needs.memoryMiB} MiB`,
+    ...(choice.needs.script === undefined ? [] : [estimateText(choice.needs)]),
+    ...(isPreferred(choice, outcome)
+      ? ["another node must cost 10% less than the home node; --best removes that preference"]
+      : []),
     outcome.winner === undefined ? "no node selected: none can accept this job" : outcome.winner.reason,
   ];
+}
+
+/** Returns true if the home node has won over a node whose lower cost counted less. */
+function isPreferred({ ranked }: Choice, { winner }: Outcome): boolean {
+  const home = ranked.find((each) => each.home && each.id === winner?.id);
+  return (
+    home !== undefined && ranked.some(({ cost, score }) => cost.total < home.cost.total && score > cost.total)
+  );
 }
 
 /**
@@ -86,6 +99,7 @@ function answerText(answer: NodeReply | undefined): string {
 export const homeReason = {
   first: "selected the home node: it is idle and this is the only job",
   best: "selected the home node: no other node is better",
+  replies: "selected the home node: by the load in their responses, no other node is better",
   alone: "selected the home node: no other node can accept this job",
 } as const;
 
@@ -96,16 +110,35 @@ export const homeReason = {
  */
 export function mayPass(choice: Choice, answers: Replies): "refusals" | "failures" | undefined {
   if (choice.decision.kind === "nowhere" && choice.decision.wait) return "refusals";
-  if (choice.excluded.some(({ refusal }) => refusal === "full" || refusal === "memory")) return "refusals";
+  if (choice.excluded.some(({ refusal }) => waitsInTurn(refusal))) return "refusals";
   const all = [...answers.values()];
   if (all.some((answer) => answer.kind === "refused" && passingRefusals.has(answer.refusal)))
     return "refusals";
   return all.some(({ kind }) => kind === "failed") ? "failures" : undefined;
 }
 
-/** Returns true if a node had a free slot but too little memory for the job. */
-export function lacksMemory({ excluded }: Choice, answers: Replies): boolean {
-  return [...excluded, ...answers.values()].some((each) => "refusal" in each && each.refusal === "memory");
+/** Returns why each node was excluded or has refused the job. */
+export function refusalsOf(
+  { excluded }: Choice,
+  answers: Replies,
+): { id: number; refusal: PlacementRefusal }[] {
+  const refused = [...answers].flatMap(([id, answer]) =>
+    answer.kind === "refused" ? { id, refusal: answer.refusal } : [],
+  );
+  return [...refused, ...excluded];
+}
+
+/** Returns true if a node lacks memory that the user has not asked for. */
+export function lacksGuessedMemory(choice: Choice, answers: Replies): boolean {
+  return (
+    choice.needs.reservesMemory !== true &&
+    refusalsOf(choice, answers).some(({ refusal }) => refusal === "memory")
+  );
+}
+
+function estimateText({ memoryMiB, script }: JobNeeds): string {
+  const source = script === undefined ? "" : " from your earlier jobs of this program or script";
+  return `${memoryMiB} MiB is an estimate${source}; declare the real size with --memory`;
 }
 
 /** Returns the message for a job that no node accepts, with the reasons of the first three nodes. */
@@ -121,5 +154,10 @@ export function nowhereText(choice: Choice, answers: Replies): string {
   ];
   if (reasons.length === 0) return "no node matches the request";
   const more = reasons.length > 3 ? `, and ${reasons.length - 3} more` : "";
-  return `no node can accept the job: ${reasons.slice(0, 3).join(", ")}${more}`;
+  const remedy = lacksGuessedMemory(choice, answers) ? `; ${estimateText(choice.needs)}` : "";
+  return `no node can accept the job: ${reasons.slice(0, 3).join(", ")}${more}${remedy}`;
+}
+
+export function tooManyCoresText(cores: number, largest: number): string {
+  return `no node can accept the job: it needs ${cores} cores, and the largest machine that may run it has ${largest}`;
 }

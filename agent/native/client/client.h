@@ -34,18 +34,21 @@ struct run_options {
   uint64_t memory_mib;    /* 0: not specified */
   unsigned cores;         /* 0: not specified */
   unsigned retries;
-  bool best, all, why, tty, detach, no_stdin, verbose, recipe, migratable, now;
+  bool best, all, why, json, tty, detach, no_stdin, verbose, recipe, migratable, now;
   bool needs_locale;      /* a recipe line must go to a node that has its locale, as every other job does */
   bool task;              /* a line of a list: its range may include nodes that are down, and it needs the agent */
   /* Runs the command on this machine and returns its exit status. NULL: this process execs the command. */
   int (*run_here)(const struct run_options *options);
   char **environment;     /* NULL: this process's environment */
-  char **arguments;       /* NULL-terminated; may be empty only with the option --why */
+  char **arguments;       /* NULL-terminated and not empty */
 };
 
 /* Runs a command on the node that the agent selects, or locally if there is no agent, and returns its exit status. Does not return if a
  * signal killed the command, or if this process execs the command locally. */
 int run_command(const struct run_options *options);
+
+/* Returns the number of cores on which this process may run. Exits with a message if --cores asks for more. Call it only without an agent. */
+unsigned require_cores(const struct run_options *options);
 
 /* Connects to the agent. Returns the socket, or -1 with errno set. */
 int connect_agent(void);

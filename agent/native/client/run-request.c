@@ -93,7 +93,8 @@ void run_add_request(const struct run *run, struct buffer *request) {
   json_flag(request, "best", options->best);
   json_flag(request, "all", options->all);
   json_flag(request, "why", options->why);
-  if (options->why) json_table_width(request, options->arguments[0] == NULL ? STDOUT_FILENO : STDERR_FILENO);
+  json_flag(request, "json", options->json);
+  if (options->why) json_table_width(request, STDOUT_FILENO);
   json_flag(request, "detach", options->detach);
   json_flag(request, "migratable", options->migratable);
   json_flag(request, "recipe", options->recipe);
@@ -101,6 +102,7 @@ void run_add_request(const struct run *run, struct buffer *request) {
   json_flag(request, "verbose", options->verbose);
   json_flag(request, "now", options->now);
   json_flag(request, "terminal", isatty(STDERR_FILENO));
-  json_flag(request, "only", options->arguments[0] == NULL);
+  /* The head's agent can be older than this program, and runs the command of a question that lacks this flag. */
+  json_flag(request, "only", options->why);
   buffer_add8(request, '}');
 }

@@ -3,6 +3,7 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -108,10 +109,8 @@ static bool begin(struct run *run, uint64_t ignored, uint64_t blocked) {
   run->from_agent.length = run->to_agent.length = 0;
   run_add_request(run, &request);
   add_frame(&run->to_agent, FRAME_REQUEST, buffer_bytes(&request), request.length);
-  if (run->options->arguments[0] != NULL) {
-    run_add_process(run, &process, ignored, blocked);
-    add_frame(&run->to_agent, FRAME_PROCESS, buffer_bytes(&process), process.length);
-  }
+  run_add_process(run, &process, ignored, blocked);
+  add_frame(&run->to_agent, FRAME_PROCESS, buffer_bytes(&process), process.length);
   free(request.data);
   free(process.data);
   run_flush(run);
@@ -133,6 +132,16 @@ static bool may_retry(struct run *run, unsigned *retries) {
   return true;
 }
 
+unsigned require_cores(const struct run_options *options) {
+  cpu_set_t set;
+  const int error = errno;
+  const unsigned cores = sched_getaffinity(0, sizeof set, &set) == 0 ? (unsigned)CPU_COUNT(&set) : (unsigned)sysconf(_SC_NPROCESSORS_ONLN);
+  errno = error;
+  if (options->cores <= cores) return cores;
+  say("the job needs %u cores, and this machine has %u", options->cores, cores);
+  exit(STATUS_FAILED);
+}
+
 int run_command(const struct run_options *options) {
   static struct run_loss unasked;
   struct run run = {.options = options, .loss = options->loss != NULL ? options->loss : &unasked, .out = {{.file = STDOUT_FILENO}, {.file = STDERR_FILENO}}};
@@ -149,6 +158,7 @@ int run_command(const struct run_options *options) {
         say("cannot reach other nodes: no agent is running on this machine: %s", strerror(errno));
         return STATUS_FAILED;
       }
+      require_cores(options);
       if (options->verbose) say("running locally: no agent is running on this machine (%s)", strerror(errno));
       signals_put_back(ignored);
       return run_at_home(&run);

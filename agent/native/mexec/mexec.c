@@ -73,7 +73,7 @@ static char **chosen_environment(char **words, size_t count) {
   bool some_only = false;
   while (environ[before] != NULL) before++;
   for (size_t i = 0; i < count; i++) some_only = some_only || strchr(words[i], '=') == NULL;
-  char **environment = must(calloc(before + count + 1, sizeof *environment));
+  char **environment = must(calloc(before + count + 2, sizeof *environment));
   for (size_t i = 0; i < before; i++) {
     bool passed = !some_only || is_always_passed(environ[i]);
     for (size_t k = 0; k < count; k++) {
@@ -86,6 +86,27 @@ static char **chosen_environment(char **words, size_t count) {
   for (size_t k = 0; k < count; k++)
     if (strchr(words[k], '=') != NULL) environment[kept++] = words[k];
   return environment;
+}
+
+/* OpenMP and most numerical libraries would start a thread for each core of the node. chosen_environment leaves space for the variable. */
+static void limit_threads(struct run_options *options) {
+  static char entry[32];
+  if (options->cores == 0 || variable_in(options->environment != NULL ? options->environment : environ, "OMP_NUM_THREADS") != NULL) return;
+  snprintf(entry, sizeof entry, "OMP_NUM_THREADS=%u", options->cores);
+  char **end = options->environment;
+  while (end != NULL && *end != NULL) end++;
+  if (end != NULL) *end = entry;
+  else putenv(entry);
+}
+
+/* Without a command, a question is about one that needs no files and has never run. */
+static void prepare_question(struct run_options *options, const struct list_options *list) {
+  static char *any[] = {"true", NULL};
+  options->why = options->no_stdin = true;
+  options->json = list->json;
+  if (options->arguments[0] != NULL) return;
+  options->arguments = any;
+  options->command = "(none)";
 }
 
 enum long_option {
@@ -113,7 +134,7 @@ static const struct option mexec_options[] = {
     {"help", no_argument, NULL, 'h'},          {NULL, 0, NULL, 0}};
 
 static void check_together(const struct run_options *options) {
-  if (options->arguments[0] == NULL && !options->why) usage_fault("mexec", "missing command");
+  if (options->arguments[0] == NULL) usage_fault("mexec", "missing command");
   if (options->all && (options->tty || options->detach || options->retries > 0)) usage_fault("mexec", "--all cannot be combined with --tty, --detach or --retry");
   if (options->tty && options->detach) usage_fault("mexec", "--tty cannot be combined with --detach: a detached command has no terminal");
   if (options->migratable && (options->all || options->tty)) usage_fault("mexec", "--migratable cannot be combined with --all or --tty");
@@ -122,7 +143,7 @@ static void check_together(const struct run_options *options) {
 
 static void check_list(const struct list_options *list, const struct run_options *options) {
   if (list->path == NULL && (list->jobs > 0 || list->fresh)) usage_fault("mexec", "--jobs and --fresh require --list");
-  if (list->path == NULL && (list->dry_run || list->json)) usage_fault("mexec", "--dry-run and --json require --list or --migrate");
+  if (list->path == NULL && list->json && !options->why) usage_fault("mexec", "--json requires --why, --list or --migrate");
   if (list->path == NULL && (list->shell != NULL || list->timeout_ms > 0)) usage_fault("mexec", "--shell and --timeout require --list");
   if (list->path == NULL) return;
   if (options->arguments[0] != NULL) usage_fault("mexec", "--list: unexpected argument \"%s\"; the commands come from the list", options->arguments[0]);
@@ -201,6 +222,8 @@ int mexec_main(int argc, char **argv) {
   options.arguments = argv + optind;
   if (word_count > 0) options.environment = chosen_environment(words, word_count);
   if (options.all) options.no_stdin = true;
+  limit_threads(&options);
+  if (list.path == NULL && (options.why || list.dry_run)) prepare_question(&options, &list);
   check_list(&list, &options);
   if (list.path != NULL) {
     if (!has_retries) options.retries = TASK_RETRIES;

@@ -1,6 +1,7 @@
 /* Receives load reports from the local agent and calculates how many recipes may run on other nodes. */
 #define _GNU_SOURCE
 #include <errno.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -58,6 +59,11 @@ void view_read(struct driver *driver) {
     const uint8_t *bytes = buffer_bytes(view);
     const size_t length = read32(bytes);
     if (view->length < HEADER_BYTES + length) return;
+    /* A drained node refuses the build. make may have started, and mpmake passes the signal on to it. */
+    if (bytes[4] == FRAME_ERROR) {
+      fprintf(stderr, "mpmake: %.*s\n", (int)length, (const char *)bytes + HEADER_BYTES);
+      kill(getpid(), SIGTERM);
+    }
     if (bytes[4] == FRAME_TEXT) driver->slots.away = slots_away_in((const char *)bytes + HEADER_BYTES, length, driver->slots.busy[CHOICE_AWAY]);
     if (bytes[4] == FRAME_TEXT) driver->slots.away_most = slots_away_in((const char *)bytes + HEADER_BYTES, length, PLACES_MOST);
     if (bytes[4] == FRAME_TEXT) warn_of_architecture(driver, (const char *)bytes + HEADER_BYTES, length);

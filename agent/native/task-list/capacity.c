@@ -25,6 +25,8 @@ bool capacity_connect(struct capacity *capacity, const struct run_options *optio
   if (options->nodes != NULL) json_text(&request, "nodes", options->nodes);
   if (options->architecture != NULL) json_text(&request, "architecture", options->architecture);
   if (options->cores > 0) json_number(&request, "cores", options->cores);
+  /* A drained node lets a running list finish. The option `task` is set after the first connection. */
+  json_flag(&request, "resumes", options->task);
   json_flag(&request, "migratable", options->migratable);
   buffer_add8(&request, '}');
   add_frame(&frame, FRAME_REQUEST, buffer_bytes(&request), request.length);

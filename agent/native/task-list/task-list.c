@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -34,9 +33,7 @@ static void use_this_machine(struct dispatch *dispatch) {
     say("cannot reach other nodes: no agent is running on this machine: %s", strerror(errno));
     exit(STATUS_FAILED);
   }
-  cpu_set_t set;
-  const unsigned processors = sched_getaffinity(0, sizeof set, &set) == 0 ? (unsigned)CPU_COUNT(&set) : 1;
-  dispatch->capacity.tasks = job->cores > processors ? 1 : job->cores > 0 ? processors / job->cores : processors;
+  dispatch->capacity.tasks = require_cores(job) / (job->cores > 0 ? job->cores : 1);
   strcpy(dispatch->capacity.home, "localhost");
   say("running locally: no agent is running on this machine");
 }

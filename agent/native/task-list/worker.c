@@ -46,19 +46,6 @@ static int create_log(const char *path) {
   return rename(path, old) == 0 ? open(path, flags, 0666) : -1;
 }
 
-/* Returns the first word that is no assignment. The agent learns the memory use of jobs under this name, which would otherwise be "sh". */
-static const char *program_of(const char *command) {
-  static char name[64];
-  while (command[strcspn(command, "= \t")] == '=') {
-    command += strcspn(command, " \t");
-    command += strspn(command, " \t");
-  }
-  const char *end = command + strcspn(command, " \t"), *slash = memrchr(command, '/', (size_t)(end - command));
-  const char *start = slash == NULL ? command : slash + 1;
-  snprintf(name, sizeof name, "%.*s", (int)(end - start), start);
-  return name[0] == '\0' ? NULL : name;
-}
-
 static _Noreturn void work(struct run_options *options, const struct list_shell *shell, pid_t parent, const char *log, sigset_t mask) {
   setsid();
   signal(WORKER_KILL_SIGNAL, kill_task);
@@ -90,7 +77,6 @@ static _Noreturn void work(struct run_options *options, const struct list_shell 
 pid_t worker_start(struct run_options options, const struct list_shell *shell, const struct task *task, const char *log, const sigset_t *mask) {
   strcpy(line, task->command);
   options.arguments = shell_arguments(shell, line, task->needs_bash, false);
-  options.command = program_of(line);
   options.run_here = local_task_run;
   options.loss->lost = false;
   options.loss->output_error = 0;

@@ -408,10 +408,11 @@ function jobsOfMember({
   unhealthy,
   blocked,
   limit,
-}: JobRules): Pick<Member, "guests" | "drained" | "evicts" | "jobLimit"> {
+}: JobRules): Pick<Member, "guests" | "drained" | "closed" | "evicts" | "jobLimit"> {
   return {
     guests: blocked !== true,
     drained: (drained ?? unhealthy) !== undefined,
+    ...(drained && { closed: drained.reason === undefined ? {} : { reason: drained.reason } }),
     ...(drained?.evicts === true ? { evicts: true } : {}),
     ...(limit === undefined ? {} : { jobLimit: limit }),
   };

@@ -1,5 +1,5 @@
 import { AppError } from "../../base/lib/errors.ts";
-import type { JobsReport, RebootReport } from "../../../common/contract.ts";
+import { jobsLeftIn, type JobsReport, type RebootReport } from "../../../common/contract.ts";
 import { annotationError, trimmedAnnotation } from "./annotation.ts";
 import type { JobRulesChange } from "./job-rule-request.ts";
 import type { Phase } from "./phase.ts";
@@ -67,8 +67,8 @@ export function changeText(change: JobRulesChange): string {
   switch (change.kind) {
     case "drain":
       return change.now
-        ? "drained: accepts no new remote jobs; running remote jobs are stopped"
-        : "drained: accepts no new remote jobs; running remote jobs are left to finish";
+        ? "drained: accepts no new jobs; running jobs are stopped"
+        : "drained: accepts no new jobs; running jobs are left to finish";
     case "reboot": {
       const verb = change.fast === true ? "will reboot with kexec" : "will reboot";
       return change.now
@@ -99,8 +99,8 @@ export function checkChange(change: JobRulesChange): void {
 }
 
 /**
- * Returns a node's job status. `settled` is true when a drain is complete: the node has confirmed it, and no jobs from other nodes are
- * running or reserved there. A node that is not up, or whose agent runs no jobs, is settled at once.
+ * Returns a node's job status. `settled` is true when a drain is complete: the node has confirmed it, and no job is left that
+ * would end with the node. A node that is not up, or whose agent runs no jobs, is settled at once.
  */
 export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undefined): NodeJobsResponse {
   const { drained } = rules;
@@ -109,8 +109,9 @@ export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undef
   const guests = isUp && jobs !== undefined ? { guests: jobs.guests } : {};
   const reboot = isUp && jobs?.reboot !== undefined ? { reboot: jobs.reboot } : {};
   if (drained === undefined) return { ...rules, ...guests, ...reboot };
-  const isEmpty = jobs === undefined || (jobs.drained && jobs.guests === 0);
-  return { ...rules, ...guests, ...reboot, settled: !isUp || (heard !== undefined && isEmpty) };
+  const own = isUp && jobs?.own !== undefined && jobs.own > 0 ? { own: jobs.own } : {};
+  const isEmpty = jobs === undefined || (jobs.drained && jobs.closed !== false && jobsLeftIn(jobs) === 0);
+  return { ...rules, ...guests, ...own, ...reboot, settled: !isUp || (heard !== undefined && isEmpty) };
 }
 
 /** How long a reboot may take. It includes the timeout of a hanging shutdown (overlay/files/shutdown.ts) and a large server's self-test. */
@@ -153,6 +154,7 @@ function administratorsRuleWord({
   blocked,
   limit,
   guests = 0,
+  own = 0,
   connections = 0,
   settled,
   slurmJobs,
@@ -164,7 +166,8 @@ function administratorsRuleWord({
   if (slurmJobs !== undefined)
     return `${rebooting === undefined ? "draining" : "rebooting"}, ${slurmJobsText(slurmJobs)}`;
   if (rebooting !== undefined) return reboot === undefined ? "rebooting" : `rebooting, ${rebootText(reboot)}`;
-  if (drained !== undefined) return settled === true ? "drained" : `draining, ${jobsOf(guests)} left`;
+  if (drained !== undefined)
+    return settled === true ? "drained" : `draining, ${jobsOf(jobsLeftIn({ guests, own }))} left`;
   if (blocked === true) return "blocked";
   return limit === undefined ? undefined : `at most ${limit}`;
 }

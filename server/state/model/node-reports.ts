@@ -433,7 +433,9 @@ export const nodeReportSchema: z.ZodType<NodeReport> = z.object({
   jobs: z
     .object({
       guests: count,
+      own: count.exactOptional(),
       drained: z.boolean(),
+      closed: z.boolean().exactOptional(),
       reboot: rebootReportSchema.exactOptional(),
     })
     .exactOptional(),

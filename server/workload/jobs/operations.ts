@@ -36,9 +36,9 @@ export const jobOperations = {
     }),
     commands: {
       undrain: {
-        summary: "allow remote jobs on drained nodes again",
+        summary: "allow jobs on drained nodes again",
         description:
-          "Reverses provision drain, and ends the drain of a node that kept crashing. Nodes that are up accept remote jobs again within seconds. Restrictions set with provision block and provision limit still apply.",
+          "Reverses provision drain, and ends the drain of a node that kept crashing. Nodes that are up accept jobs again within seconds. Restrictions set with provision block and provision limit still apply.",
         examples: [
           ["provision undrain n003", "return n003 to service"],
           ["provision undrain all --dry-run", "show which nodes are drained"],

@@ -127,7 +127,7 @@ function runAgent(storage: StorageReport | undefined): Promise<never> {
   process.on("SIGTERM", () => void shutDown(0));
   const kexec = { refusal: () => "this machine has no kernel", unload: async () => undefined };
   const reboot = () => restart({ head, credential, kexec, reboot: () => shutDown(2), say });
-  const order = new RebootOrder({ members, jobs: cluster.jobs, ownJobs: cluster.ownJobs, reboot });
+  const order = new RebootOrder({ members, jobs: cluster.jobs, reboot });
   const nowMs = (): number => performance.now() * haste;
   const updater = new Updater({
     url: config.url,

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { jobsLeftIn } from "../../../../common/contract.ts";
 import { orUndefined } from "../../../../common/errors.ts";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../base/lib/errors.ts";
@@ -39,7 +40,7 @@ export function addDrainOptions(command: Command): void {
       "stop waiting after this many seconds (default: no limit)",
       wholeNumber(0, 9_999_999),
     )
-    .option("--now", "terminate remote jobs and Slurm jobs instead of waiting for them to finish")
+    .option("--now", "terminate jobs, also those of Slurm, instead of waiting for them to finish")
     .option("--no-wait", "return immediately; the operation continues in the background");
 }
 
@@ -98,9 +99,8 @@ export async function followJobStatus(
       const left = nodes.filter(isLeft);
       const isOver =
         timeout === Infinity ? left.every(isHopeless) : left.length === 0 || performance.now() >= endMs;
-      // A job that was submitted on its node does not hold up the drain, so the last query covers all nodes.
-      if (running && isOver) await explain(nodes);
-      else if (performance.now() >= explainAtMs) await explain(left.filter(({ guests = 0 }) => guests > 0));
+      if ((running && isOver) || performance.now() >= explainAtMs)
+        await explain(left.filter((node) => jobsLeftIn(node) + (node.reboot?.jobsLeft ?? 0) > 0));
       if (!running || isOver) return { running, nodes };
       const line = leftText(left);
       if (line !== shown) {

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { jobsLeftIn } from "../../../../common/contract.ts";
 import { namesOf } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import type { ChangeResponse } from "../../../state/model/responses/changes.ts";
@@ -10,21 +11,21 @@ import { addDrainOptions, type DrainOptions, followJobStatus, slurmLeftText } fr
 import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "stop placing remote jobs on nodes and wait for running ones to finish",
-  description: `Stops placing remote jobs (jobs submitted on other nodes) on the given nodes, then waits for the running ones to finish and shows how many are left. Jobs started with mexec --migratable are moved to other nodes instead; if one cannot move, the reason is printed. Drain a node before you repair or remove it, so that no work is lost. provision reboot drains automatically. Other jobs submitted on a drained node stay on that node. A Slurm node is also drained in Slurm, and its Slurm jobs are waited for.
+  summary: "stop new jobs on nodes and wait for running ones to finish",
+  description: `Stops new jobs on the given nodes, then waits for the remaining ones and shows how many are left. Like provision reboot, it waits for the jobs that run on a node, and for the jobs, builds and lists that were submitted there. After that, powering the node off loses no job. Users who are logged in to a drained node cannot submit new work, and see the reason. Jobs started with mexec --migratable are moved to other nodes; if one cannot move, the reason is printed. A Slurm node is also drained in Slurm, and its Slurm jobs are waited for.
 
 A drained node also receives no new requests of HTTP services, and the command waits for its open connections. --now closes them.
 
 A node stays drained, even across reboots, until you run provision undrain. Ctrl-C and --timeout only stop the wait; the nodes continue to drain. A node that is not up counts as drained immediately.`,
   examples: [
-    ["provision drain n003", "wait until n003 has no remote jobs"],
+    ["provision drain n003", "wait until n003 has no jobs"],
     [
       "provision drain n003 --reason 'bad fan'",
       "record why; list-nodes, why, the dashboard and Slurm show it",
     ],
     ["provision drain n003 && ssh n003 poweroff", "drain a node, then power it off"],
     ["provision drain '@rack2' --timeout 600", "wait up to ten minutes; exit with status 1 if jobs remain"],
-    ["provision drain 'n[001-004]' --now", "terminate the remote jobs; their submitters see the reason"],
+    ["provision drain 'n[001-004]' --now", "terminate the jobs; their submitters see the reason"],
     ["provision drain n003 --no-wait", "return immediately; check progress with provision list-nodes"],
   ],
   exitStatus: [
@@ -88,7 +89,7 @@ function finish(run: Run<DrainOptions>, statuses: JobStatusResponse, answer: Cha
 function leftText(left: JobStatusResponse["nodes"]): string {
   const inSlurm = slurmLeftText(left);
   if (inSlurm !== undefined) return inSlurm;
-  const jobs = left.reduce((sum, { guests = 0 }) => sum + guests, 0);
+  const jobs = left.reduce((sum, node) => sum + jobsLeftIn(node), 0);
   const names = namesOf(left);
   const open = left.reduce((sum, { connections = 0 }) => sum + connections, 0);
   const work = [...(jobs === 0 ? [] : [jobsOf(jobs)]), ...(open === 0 ? [] : [connectionsText(open)])];

@@ -42,8 +42,11 @@ export const nodeJobs = z.strictObject({
   blocked: z.literal(true).exactOptional().describe("Set if the node runs only its local users' jobs."),
   limit: optionalNumber.describe("The maximum number of remote jobs."),
   guests: optionalNumber.describe("The number of remote jobs in the node's latest report."),
+  own: optionalNumber.describe(
+    "The jobs, builds and lists that were submitted on a drained node and have not ended, if any.",
+  ),
   connections: optionalNumber.describe("The open HTTP connections that a drain or reboot waits for."),
-  settled: optionalFlag.describe("Set for a drained node. True if no remote job runs or can start on it."),
+  settled: optionalFlag.describe("Set for a drained node. True if no job depends on it or can start on it."),
   slurmJobs: z
     .union([number, z.literal("unknown")])
     .exactOptional()

@@ -17,7 +17,6 @@ describe("a request of mexec", () => {
       why: false,
       now: false,
       terminal: false,
-      only: false,
       detach: false,
       migratable: false,
       verbose: false,

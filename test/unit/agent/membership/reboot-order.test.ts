@@ -20,8 +20,7 @@ function scene(jobs: { guests?: number; own?: number } = {}) {
   const node = { guests: 0, own: 0, reboots: 0, refuses: false, ...jobs };
   const order = new RebootOrder({
     members,
-    jobs: () => ({ guests: node.guests, drained: true }),
-    ownJobs: () => node.own,
+    jobs: () => ({ guests: node.guests, own: node.own, drained: true }),
     reboot: async () => {
       if (node.refuses) throw new Error("inhibited");
       node.reboots += 1;
@@ -81,7 +80,6 @@ test("a reboot that the head has put off is tried again after each report", asyn
   const order = new RebootOrder({
     members: scene().members,
     jobs: () => undefined,
-    ownJobs: () => 0,
     reboot,
   });
   for (let report = 0; report < 10; report += 1) await order.received("now");

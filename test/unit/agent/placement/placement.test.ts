@@ -47,7 +47,7 @@ test("a node is avoided if its reply to a reservation request shows more load th
   const rack = new Rack(3);
   await rack.place(1, { home: "allow" });
   // Node 2 has started eight jobs since its load was last measured.
-  for (let job = 0; job < 8; job++) rack.node(2).startOwn({ cores: 1, memoryMiB: 10 });
+  for (let job = 0; job < 8; job++) rack.node(2).adopt({ cores: 1, memoryMiB: 10 });
   assert.equal(whereOf(await rack.place(1, { home: "avoid" })), "n3");
 });
 
@@ -177,7 +177,7 @@ test("a reservation cannot be claimed once the node evicts remote jobs", async (
 
 test("a job's memory is estimated from earlier runs of the same command", async () => {
   const rack = new Rack(3);
-  rack.node(1).remember(1000, "/usr/bin/cc1plus", 500);
+  rack.node(1).remember(1000, "cc1plus", 500);
   const placed = await rack.place(1, { home: "avoid" }, { command: "cc1plus" });
   assert.ok(placed.kind === "node");
   assert.equal(rack.node(placed.member).claim(placed.reservation, 1)?.needs.memoryMiB, 550);
@@ -196,9 +196,6 @@ test("idle nodes accept a slightly too high memory estimate, but not an equal ex
   const nodes = ["n2", "n3"];
   void rack.place(1, { nodes }, { command: "sh" }).then((placed) => (where.guessed = whereOf(placed)));
   void rack.place(1, { nodes, memoryMiB: 295 }).then((placed) => (where.stated = whereOf(placed)));
-  for (let round = 0; round < 4; round++) await rack.wake(1000);
-  assert.deepEqual(where, { guessed: "", stated: "" });
-  rack.loads.set(3, { ...small, memoryAvailableMiB: 300 });
   for (let round = 0; round < 4; round++) await rack.wake(1000);
   assert.deepEqual(where, { guessed: "n2", stated: "" });
 });
@@ -266,7 +263,7 @@ test("a job with home: 'allow' stays on its home node if the other nodes report 
   await rack.place(1);
   rack.loads.set(1, { runnable: 150 });
   for (const { id } of rack.members.slice(1))
-    for (let job = 0; job < 6; job++) rack.node(id).startOwn({ cores: 1, memoryMiB: 1 });
+    for (let job = 0; job < 6; job++) rack.node(id).adopt({ cores: 1, memoryMiB: 1 });
   assert.equal(whereOf(await rack.place(1, { home: "allow" })), "home");
   assert.notEqual(whereOf(await rack.place(1, { home: "avoid" })), "home");
 });
