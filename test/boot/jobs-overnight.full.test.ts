@@ -151,7 +151,7 @@ before(async () => {
   for (const node of ["n001", "n002"]) {
     await eventually(`${node} knows both nodes`, 180, async () => {
       const { members } = JSON.parse(await on(node, `mon --once --json || echo '{"members":[]}'`));
-      return members.filter(({ name, state }) => /^n00/.test(name) && state === "alive")[1];
+      return members.filter(({ name, state }) => name.startsWith("n00") && state === "alive")[1];
     });
   }
 }, timeLimit(2400));
@@ -207,8 +207,8 @@ step("running and waiting jobs survive a restart of the agent", async () => {
   await on("n001", "systemctl restart provision-agent");
   const ids = jobs.filter(({ stage }) => stage === stages.powerLost).map(({ name }) => idOf(name));
   await waitOut("mps lists the jobs again", async () => {
-    const listed = JSON.parse(await on("n001", "mps --all --json || echo '[]'")).map(({ id }) => id);
-    return ids.filter((id) => !listed.includes(id));
+    const listed = JSON.parse(await on("n001", "mps --all --json || echo '[]'"));
+    return ids.filter((id) => !listed.some((job) => job.id === id));
   });
   await expectWorkToContinue();
 });
