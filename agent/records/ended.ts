@@ -8,7 +8,7 @@ import { tableWidthOf } from "../jobs/run-request.ts";
 import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import type { LocalRequest } from "../local/server.ts";
-import { type Findings, type Found, plainRecord, type RecordSearch } from "./search.ts";
+import { type SearchResult, type Found, plainRecord, type RecordSearch } from "./search.ts";
 
 /** Serves `mps --ended`. */
 export async function listEnded(
@@ -32,37 +32,37 @@ export async function listEnded(
 type Listing = { jobs: Found[]; notes: string[] };
 
 async function named(search: RecordSearch, uid: number, ids: readonly string[]): Promise<Listing> {
-  const findings = await search.find(uid, ids);
+  const result = await search.find(uid, ids);
   const notes = ids.flatMap((id) => {
-    const state = findings.jobs.get(id)?.state;
+    const state = result.jobs.get(id)?.state;
     if (state === "ended") return [];
     return state === undefined ? `job ${id} not found` : `job ${id} is still ${state}`;
   });
-  const jobs = [...findings.jobs.values()].filter(({ state }) => state === "ended");
-  return { jobs, notes: notes.length === 0 ? [] : [...notes, ...gapsIn(findings)] };
+  const jobs = [...result.jobs.values()].filter(({ state }) => state === "ended");
+  return { jobs, notes: notes.length === 0 ? [] : [...notes, ...gapsIn(result)] };
 }
 
 async function latest(search: RecordSearch, uid: number, all: boolean): Promise<Listing> {
   const jobs = new Map<string, Found>();
   const notes = new Set<string>();
   for (const kind of ["other", "brief"] as const) {
-    const findings = await search.list({ uid, all, kind });
+    const result = await search.list({ uid, all, kind });
     const limit = jobRecordLimits.found[kind];
-    for (const job of byEnd([...findings.jobs.values()]).slice(-limit))
+    for (const job of byEnd([...result.jobs.values()]).slice(-limit))
       if (job.rank > (jobs.get(job.id)?.rank ?? -1)) jobs.set(job.id, job);
-    for (const gap of gapsIn(findings)) notes.add(gap);
+    for (const gap of gapsIn(result)) notes.add(gap);
     const what =
       kind === "brief"
         ? `attached jobs of under ${jobRecordLimits.briefMs / 1000} s`
         : "long or detached jobs";
-    if (findings.jobs.size >= limit)
+    if (result.jobs.size >= limit)
       notes.add(`only the latest ${limit} ${what} are listed; name an older one by its ID`);
   }
   return { jobs: [...jobs.values()], notes: [...notes] };
 }
 
 /** Returns the reasons why records may be missing. */
-export function gapsIn({ head, silent }: Findings): string[] {
+export function gapsIn({ head, silent }: SearchResult): string[] {
   if (head === "read") return [];
   return [
     ...(head === "away"

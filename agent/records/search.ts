@@ -33,7 +33,7 @@ export type SearchDeps = {
 export type Found = FoundJob & { heldBy?: string | undefined };
 
 /** `head` is `away` if the records on the head could not be read, and `none` if this agent has no head. */
-export type Findings = { jobs: Map<string, Found>; head: "read" | "away" | "none"; silent: string[] };
+export type SearchResult = { jobs: Map<string, Found>; head: "read" | "away" | "none"; silent: string[] };
 
 type Question = JobQuery & { unsentOnly: boolean };
 
@@ -53,12 +53,12 @@ export class RecordSearch {
   }
 
   /** Returns the latest records of a kind. The members come before the head, so that a record that is being delivered is in one of the responses. */
-  list(query: JobQuery): Promise<Findings> {
+  list(query: JobQuery): Promise<SearchResult> {
     return this.#oneAtATime(async () => {
       const hasHead = this.#deps.askHead !== undefined;
-      const findings = await this.#fromMembers({ ...query, unsentOnly: hasHead }, this.#deps.members());
-      await this.#addFromHead(query, findings);
-      if (findings.head !== "away") return findings;
+      const result = await this.#fromMembers({ ...query, unsentOnly: hasHead }, this.#deps.members());
+      await this.#addFromHead(query, result);
+      if (result.head !== "away") return result;
       return {
         ...(await this.#fromMembers({ ...query, unsentOnly: false }, this.#deps.members())),
         head: "away",
@@ -70,39 +70,43 @@ export class RecordSearch {
    * Returns the records with these IDs. `earlier` has what is known of them, so that only their machines need to be asked.
    * The head is asked only for jobs that no machine holds.
    */
-  async find(uid: number, ids: readonly string[], earlier?: ReadonlyMap<string, Found>): Promise<Findings> {
+  async find(
+    uid: number,
+    ids: readonly string[],
+    earlier?: ReadonlyMap<string, Found>,
+  ): Promise<SearchResult> {
     const known = ids.map((id) => earlier?.get(id));
     const names = new Set(
       known.flatMap((job) => (job === undefined ? [] : (job.heldBy ?? [job.home, ...job.nodes]))),
     );
     const asked = this.#deps.members().filter(({ name }) => names.has(name) || known.includes(undefined));
-    const findings = await this.#fromMembers({ uid, ids, unsentOnly: false }, asked);
-    const rest = ids.filter((id) => findings.jobs.get(id)?.heldBy === undefined);
-    if (rest.length > 0) await this.#addFromHead({ uid, ids: rest }, findings);
-    return findings;
+    const result = await this.#fromMembers({ uid, ids, unsentOnly: false }, asked);
+    const rest = ids.filter((id) => result.jobs.get(id)?.heldBy === undefined);
+    if (rest.length > 0) await this.#addFromHead({ uid, ids: rest }, result);
+    return result;
   }
 
-  async #fromMembers(question: Question, members: readonly Member[]): Promise<Findings> {
+  async #fromMembers(question: Question, members: readonly Member[]): Promise<SearchResult> {
     const { node, peers } = this.#deps;
-    const findings: Findings = { jobs: new Map(), head: "none", silent: [] };
+    const result: SearchResult = { jobs: new Map(), head: "none", silent: [] };
     await Promise.all(
       members.map(async (member) => {
         const jobs =
           member.name === node()
             ? this.#here(question)
             : parseJson((await askMember(peers, member, "records", question)) ?? "");
-        if (Array.isArray(jobs) && jobs.every(isFound)) merge(findings.jobs, jobs, question.uid);
-        else findings.silent.push(member.name);
+        if (Array.isArray(jobs) && jobs.every(isFound)) merge(result.jobs, jobs, question.uid);
+        else result.silent.push(member.name);
       }),
     );
-    return findings;
+    return result;
   }
 
-  async #addFromHead(query: JobQuery, findings: Findings): Promise<void> {
+  async #addFromHead(query: JobQuery, result: SearchResult): Promise<void> {
     if (this.#deps.askHead === undefined) return;
     const response = await this.#deps.askHead({ query }, headLimitMs).catch(() => undefined);
-    findings.head = response === undefined ? "away" : "read";
-    merge(findings.jobs, response?.found ?? [], query.uid);
+    result.head = response === undefined ? "away" : "read";
+    merge(result.jobs, response?.found ?? [], query.uid);
   }
 
   #here(question: Question): Found[] {

@@ -4,7 +4,7 @@ import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import type { LocalRequest } from "../local/server.ts";
 import { finish, gapsIn, idsOf, jsonOf, sendNotes } from "./ended.ts";
-import type { Findings, Found, RecordSearch } from "./search.ts";
+import type { SearchResult, Found, RecordSearch } from "./search.ts";
 
 export type WaitDeps = {
   search: Pick<RecordSearch, "list" | "find">;
@@ -93,17 +93,17 @@ class Wait {
   async ends(ids: readonly string[]): Promise<Found[] | undefined> {
     const known = new Map<string, Found>();
     for (let pending = ids; pending.length > 0;) {
-      const findings = await this.#deps.search.find(this.#connection.caller.uid, pending, known);
+      const result = await this.#deps.search.find(this.#connection.caller.uid, pending, known);
       // A job that was seen before is not missing while its machine and the head are both away.
       const missing = pending.filter(
-        (id) => !findings.jobs.has(id) && (findings.head === "read" || !known.has(id)),
+        (id) => !result.jobs.has(id) && (result.head === "read" || !known.has(id)),
       );
-      for (const [id, job] of findings.jobs) known.set(id, job);
+      for (const [id, job] of result.jobs) known.set(id, job);
       const isCertain =
-        findings.head !== "away" && this.#waitedMs === 0 && this.#request["isRepeated"] !== true;
+        result.head !== "away" && this.#waitedMs === 0 && this.#request["isRepeated"] !== true;
       const errors = missing.map((id) => `job ${id} not found`);
       if (errors.length === 0) this.#completeAtMs = this.#waitedMs;
-      else if (!this.#bearWith(errors, findings, isCertain)) return undefined;
+      else if (!this.#bearWith(errors, result, isCertain)) return undefined;
       pending = pending.filter((id) => known.get(id)?.state !== "ended");
       if (pending.length > 0 && !(await this.#pause())) return undefined;
     }
@@ -111,12 +111,12 @@ class Wait {
   }
 
   /** Returns true if the search is worth repeating. Otherwise, it sends the errors. */
-  #bearWith(errors: readonly string[], findings: Findings, isCertain = false): boolean {
+  #bearWith(errors: readonly string[], result: SearchResult, isCertain = false): boolean {
     if (isCertain || this.#waitedMs - this.#completeAtMs >= patienceMs) {
-      finish(this.#connection, [...errors, ...gapsIn(findings)], 255);
+      finish(this.#connection, [...errors, ...gapsIn(result)], 255);
       return false;
     }
-    if (findings.head === "away" && !this.#hasNoted) {
+    if (result.head === "away" && !this.#hasNoted) {
       sendNotes(this.#connection, [`the head is away; waiting up to ${patienceMs / 1000} s for its records`]);
       this.#hasNoted = true;
     }
