@@ -155,13 +155,6 @@ export class JobLedger {
 
   /** Writes the changes that are still unsaved. */
   save(): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    this.#trim();
-    this.#write();
-  }
-
-  #write(): void {
     if (this.#unsaved.size > 0) this.#file.save([...this.#unsaved], this.#entries);
     this.#unsaved.clear();
   }
@@ -198,13 +191,17 @@ export class JobLedger {
     this.#entries.delete(entry.job.id);
     this.#entries.set(entry.job.id, entry);
     this.#saveLater(entry);
-    if (entry.job.detached) this.#write();
+    if (entry.job.detached) this.save();
     this.onChange(entry.job);
   }
 
   #saveLater(entry: Entry): void {
     this.#unsaved.add(entry);
-    this.#timer ??= setTimeout(() => this.save(), saveMs).unref();
+    this.#timer ??= setTimeout(() => {
+      this.#timer = undefined;
+      this.#trim();
+      this.save();
+    }, saveMs).unref();
   }
 }
 
