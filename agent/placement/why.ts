@@ -16,6 +16,8 @@ export type Outcome = {
 
 const shown = 16;
 
+const preferenceText = "; without --best, another node must be over 10% better";
+
 /** Returns the lines that `mexec --why` prints, without trailing newlines. With `width`, their table fits a terminal. */
 export type Explanation = (width?: number) => string[];
 
@@ -60,10 +62,9 @@ export function whyTable(choice: Choice, outcome: Outcome, width?: number): stri
       : []),
     `assumed job requirements: ${choice.needs.cores} ${choice.needs.cores === 1 ? "core" : "cores"}, ${choice.needs.memoryMiB} MiB`,
     ...(choice.needs.script === undefined ? [] : [estimateText(choice.needs)]),
-    ...(isPreferred(choice, outcome)
-      ? ["another node must cost 10% less than the home node; --best removes that preference"]
-      : []),
-    outcome.winner === undefined ? "no node selected: none can accept this job" : outcome.winner.reason,
+    outcome.winner === undefined
+      ? "no node selected: none can accept this job"
+      : `${outcome.winner.reason}${isPreferred(choice, outcome) ? preferenceText : ""}`,
   ];
 }
 

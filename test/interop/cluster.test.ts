@@ -49,10 +49,8 @@ describe("whole agents", timeLimit(160), () => {
     assert.deepEqual([...places.values()], [1, 2, 3, 4]);
     const best = await cluster.run(2, "mexec", ["--why", "--best", ...whereAmI], user);
     assert.equal(best.exitCode, 0, best.stderr);
-    const ran = places.get(best.stdout);
-    assert.match(best.stderr, /NODE +COST/);
-    assert.match(best.stderr, new RegExp(`^\\* +n00${ran}\\b`, "m"), best.stdout);
-    for (const id of [1, 2, 3, 4]) assert.match(best.stderr, new RegExp(`\\bn00${id}\\b`));
+    assert.match(best.stdout, /NODE +COST[^]*^\* +n00\d\b/m);
+    for (const id of [1, 2, 3, 4]) assert.match(best.stdout, new RegExp(`\\bn00${id}\\b`));
   });
 
   it("spread commands that are started at once: no node takes more of others than is good for it", async (t) => {
@@ -77,10 +75,11 @@ describe("whole agents", timeLimit(160), () => {
   it("expect of a command what its last job took", async () => {
     const heavy = ["-n", "n002", "dd", "if=/dev/zero", "of=/dev/null", "bs=300M", "count=1"];
     const first = await cluster.run(1, "mexec", ["--why", ...heavy], user);
-    assert.match(first.stderr, /assumed job requirements: 1 core, 128 MiB/);
-    const { stderr } = await cluster.run(1, "mexec", ["--why", ...heavy], user);
-    const [, counted] = /assumed job requirements: 1 core, (\d+) MiB/.exec(stderr) ?? [];
-    assert.ok(Number(counted) > 300 && Number(counted) < 400, stderr);
+    assert.match(first.stdout, /assumed job requirements: 1 core, 128 MiB/);
+    await cluster.run(1, "mexec", heavy, user);
+    const { stdout } = await cluster.run(1, "mexec", ["--why", ...heavy], user);
+    const [, counted] = /assumed job requirements: 1 core, (\d+) MiB/.exec(stdout) ?? [];
+    assert.ok(Number(counted) > 300 && Number(counted) < 400, stdout);
   });
 
   it("run it on every node, home too, and fold what is the same", async () => {

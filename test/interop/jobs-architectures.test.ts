@@ -70,10 +70,9 @@ async function build(argv: readonly string[], env: Record<string, string> = { MP
 
 describe("a cluster of two architectures", timeLimit(160), () => {
   it("keeps a job on the architecture of its home node and reports the reason", async () => {
-    const { ran, stderr } = await run(3, "--best", "--why");
-    assert.match(ran.join(), /^[34]$/);
+    assert.match((await run(3, "--best")).ran.join(), /^[34]$/);
     assert.match(
-      stderr,
+      (await cluster.run(3, "mexec", ["--best", "--why"])).stdout,
       new RegExp(`excluded n002: it has another architecture\nrequired architecture: ${other}`),
     );
     assert.deepEqual((await run(1, "--nodes", "n[002-004]")).ran, [2]);

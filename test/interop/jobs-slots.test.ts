@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
 import type { JobRecord } from "../../agent/jobs/job-record.ts";
+import type { Forecast } from "../../agent/jobs/question.ts";
 import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
 import { timeLimit } from "../support/general/time-limit.ts";
 import { until } from "../support/general/until.ts";
@@ -94,11 +95,93 @@ it("the tables of mps and mexec --why fit a terminal, and stay whole in a pipe",
       assert.match(await atWidth(50, `${line} | cat`), header);
       assert.match(await atWidth(200, line), header);
     }
-    assert.match(await atWidth(50, "(mexec --why true 2>&1 >/dev/tty) | cat"), why);
     // A serial console reports a width of 0.
     assert.doesNotMatch(await atWidth(0, "mps"), /.{81}/);
   });
 });
+
+it("--why and --dry-run run nothing, whatever the other options", timeLimit(60), async () => {
+  const flags = [
+    "",
+    "-n n002",
+    "--all",
+    "--detach",
+    "-d -o made",
+    "--migratable",
+    "--tty",
+    "--now",
+    "--cores 2",
+  ];
+  const ask = `mexec $question --json $flags touch made`;
+  const loop = `for question in --why --dry-run; do for flags in '${flags.join("' '")}'; do ${ask}; done; done`;
+  const { stdout, stderr } = await bash(`mkdir why; cd why; echo unread | { ${loop}; cat; }; ls; mps --json`);
+  const lines = stdout.split("\n");
+  const actions = lines.slice(0, 2 * flags.length).map((line) => (JSON.parse(line) as Forecast[])[0]?.action);
+  const expected = flags.map((flag) => (flag === "--cores 2" ? "fail" : "start"));
+  assert.deepEqual(
+    [actions, lines.slice(2 * flags.length), stderr],
+    [[...expected, ...expected], ["unread", "[]"], ""],
+  );
+  assert.match((await bash("mexec --why true", "/tmp")).stdout, /home node: \/tmp is not shared/);
+});
+
+it(
+  "--cores reserves cores, sets OMP_NUM_THREADS, and lets nested jobs and pipelines run",
+  timeLimit(90),
+  async () => {
+    const threads = async (start: string): Promise<string> =>
+      (await bash(`${start} printenv OMP_NUM_THREADS`)).stdout;
+    const starts = [
+      "mexec --cores 1",
+      "mexec --cores 1 -n n002 -e A",
+      "mexec --cores 1 -e OMP_NUM_THREADS=7",
+      "mexec --cores 0",
+    ];
+    for (const [at, start] of starts.entries())
+      assert.equal(await threads(start), ["1", "1", "7", ""][at], start);
+    for (const start of ["mexec", "cd /tmp; mexec", "PROVISION_AGENT_SOCKET=/none mexec"])
+      assert.match((await bash(`${start} --cores 4000 true`)).stderr, /needs 4000 cores/);
+    assert.match((await bash("echo true | mexec --cores 2 --list - -o large")).stderr, /needs 2 cores/);
+    const one = "mexec -n n001 --cores 1";
+    assert.equal((await bash(`${one} sh -c '${one} echo nested'`)).stdout, "nested");
+    assert.equal((await bash(`${one} yes | ${one} head -n 1`)).stdout, "y");
+    await held(times(2, `${one} sh -c '${gate()}'`), async () => {
+      await untilListed(1, 1);
+      assert.equal((await bash("mexec -n n001 echo plain")).stdout, "plain");
+      assert.match(
+        (await bash(`${one} --why true`)).stdout,
+        /would wait behind 1 of your jobs: .* unreserved cores/,
+      );
+    });
+  },
+);
+
+it(
+  "a drained node refuses new work with the reason, and lets running work finish",
+  timeLimit(90),
+  async (t) => {
+    const refusal = /n001 is drained \(bad fan\) and starts no new jobs/;
+    t.after(async () => {
+      cluster.change(1, { drained: false, closed: undefined as never });
+      await until("n001 takes jobs", async () => (await bash("mexec true")).exitCode === 0);
+    });
+    const list = `printf '%s\\n' '${gate()}' 'touch second' | mexec -n n001 -j 1 --list - -o drained 2>/dev/null`;
+    const output = await held(
+      `${list} & mexec -n n001 sh -c '${gate()}; mexec echo nested'; wait; ls second`,
+      async () => {
+        await untilListed(3, 0);
+        cluster.change(1, { drained: true, closed: { reason: "bad fan" } });
+        await until("n001 refuses", async () => refusal.test((await bash("mexec true")).stderr));
+        for (const line of ["mexec -d -n n002 true", "echo true | mexec --list - -o new", "mexec --why >&2"])
+          assert.match((await bash(line)).stderr, refusal, line);
+        const build = await bash("mpmake --run sleep 60");
+        assert.match(build.stderr, refusal);
+        assert.notEqual(build.exitCode, 0);
+      },
+    );
+    assert.equal(output, "nested\nsecond");
+  },
+);
 
 describe("job slots", timeLimit(170), () => {
   it("make further jobs wait, which can be listed, stopped and passed with --now", async () => {

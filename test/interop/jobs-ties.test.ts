@@ -209,7 +209,7 @@ test("named nodes run the command with their own files, but cannot get a descrip
 });
 
 test("--why gives the reason", async () => {
-  assert.match((await bash("mexec --why tool")).stderr, /bin\/tool is not the same on n002$/m);
+  assert.match((await bash("mexec --why tool")).stdout, /bin\/tool is not the same on n002$/m);
 });
 
 /** Sends a request as mpmake does, and returns the frames of the reply. */

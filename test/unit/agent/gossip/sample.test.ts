@@ -113,6 +113,7 @@ test("without /proc and /sys files, the sample reports one idle core and no memo
 test("the kernel's CPU lists and pressure files are parsed", () => {
   assert.equal(countListed("0-3,8,10-11\n"), 7);
   assert.equal(countListed("0"), 1);
+  assert.equal(countListed("0-7", "0-1,6-63"), 4, "jobs cannot use isolated CPUs");
   assert.equal(countListed(""), 0);
   assert.equal(parsePressure("some avg10=0.53 avg60=1.00 avg300=0.10 total=3"), 0.53);
   assert.equal(parsePressure(""), 0);

@@ -32,7 +32,10 @@ function capacity(options: Record<string, unknown>, directory = "/shared"): numb
 test("a list counts the cores of the home node, and of the nodes that accept its tasks", () => {
   assert.equal(capacity({}), 8 + 8 + 3);
   assert.equal(capacity({ cores: 4 }), 2 + 2 + 2);
-  assert.equal(capacity({ cores: 64 }), 3);
+  assert.equal(
+    capacity({ cores: 9 }),
+    "no node can accept the job: it needs 9 cores, and the largest machine that may run it has 8",
+  );
   assert.equal(capacity({ architecture: "arm64" }), 8);
   assert.equal(capacity({ nodes: "n003" }), 0);
 });

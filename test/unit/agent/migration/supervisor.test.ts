@@ -89,10 +89,9 @@ describe("the supervisor", { concurrency: true }, () => {
     assert.deepEqual([requests[0]?.cause, requests[0]?.targets?.map(({ id }) => id)], ["balance", [3, 2]]);
   });
 
-  test("a drain waits for a job submitted on the node only until an attempt to move it has failed", async () => {
-    const { supervisor, requests } = supervise(true);
-    assert.equal(supervisor.evacuating, 1);
-    await until("the drain stops waiting", () => supervisor.evacuating === 0);
+  test("a drain moves a job that was submitted on the node", async () => {
+    const { requests } = supervise(true);
+    await until("a move is requested", () => requests.length > 0);
     assert.equal(requests[0]?.cause, "drain");
   });
 

@@ -62,6 +62,21 @@ async function headOf(
   return registry;
 }
 
+test("an administrator's drain closes a node to its own users, and a failed check does not", async () => {
+  const rules = new Map<number, JobRules>([
+    [1, { drained: { atMs: 0, by: "root", evicts: false, reason: "bad fan" } }],
+    [2, { unhealthy: [{ check: "links", message: "down", sinceMs: 0 }] }],
+  ]);
+  const { members } = await (await headOf(disk(), [nodeOf(1), nodeOf(2)], rules)).membership(1);
+  assert.deepEqual(
+    members.slice(1).map(({ drained, closed }) => [drained, closed]),
+    [
+      [true, { reason: "bad fan" }],
+      [true, undefined],
+    ],
+  );
+});
+
 test("what is said of others' jobs on a node is in the list, and makes another version", async () => {
   const rules = new Map<number, JobRules>();
   const registry = await headOf(disk(), [nodeOf(1), nodeOf(2), nodeOf(3)], rules);

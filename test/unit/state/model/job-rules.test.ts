@@ -66,6 +66,13 @@ test("a drained node is settled once it acknowledges the drain with no jobs left
   assert.equal(word("up", { jobs: jobs(0, false) }), false, "does not know yet");
   assert.equal(word("up", { jobs: jobs(2, true) }), false, "jobs are left");
   assert.equal(word("up", { jobs: jobs(0, true) }), true);
+  const withOwn = { jobs: { ...jobs(0, true), own: 2, closed: true } };
+  assert.equal(jobsWord(nodeJobs(rules, "up", withOwn)), "draining, 2 jobs left");
+  assert.equal(
+    word("up", { jobs: { ...jobs(0, true), closed: false } }),
+    false,
+    "knows only of a failed check",
+  );
   assert.equal(word("up", {}), true, "its agent runs no jobs");
   for (const phase of ["down", "lost", "new", "kernel"] as const)
     assert.equal(word(phase, { jobs: jobs(2, false) }), true, phase);
