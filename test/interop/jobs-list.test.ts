@@ -154,7 +154,7 @@ describe("a further run", timeLimit(170), () => {
     const list = withoutAgent("echo a >>ran", "echo b >>ran", "echo c >>ran");
     await list.run("-j1");
     await list.bash(
-      String.raw`sed -i '2s/^..../\x00\x00/' list.mexec/journal; truncate -s -1 list.mexec/journal`,
+      String.raw`sed -i '/\t1\tdone/s/^..../\x00\x00/' list.mexec/journal; truncate -s -1 list.mexec/journal`,
     );
     await list.run("-j1");
     assert.equal(list.lines("ran").join(""), "abcac");
@@ -192,6 +192,13 @@ describe("a further run", timeLimit(170), () => {
 });
 
 describe("a list", timeLimit(170), () => {
+  it("keeps the tasks at home whose script reads a local directory", async () => {
+    const list = onCluster(...Array.from({ length: 6 }, () => "sh count"));
+    list.write("count", "sleep 0.2; ls /var/tmp | wc -l\n");
+    assert.match((await list.run()).stderr, /\/var\/tmp \(in count\) is not shared/);
+    assert.deepEqual(new Set((await list.report()).tasks.map(({ node }) => node)), new Set(["n001"]));
+  });
+
   it("gives the same log at home and on a node, and ends the processes that a task leaves", async () => {
     const list = onCluster('echo "$A"; echo two >/dev/stderr; sleep 61402 & cat; exit 7');
     for (const node of ["n001", "n002"]) {

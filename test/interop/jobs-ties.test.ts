@@ -160,6 +160,74 @@ test("a command runs at home if it names a file that the node does not have alik
   );
 });
 
+/** Writes an executable bash script in the shared directory, and returns a line that runs it. */
+function withScript(text: string, line = "mexec ./job"): string {
+  const encoded = Buffer.from(`#!/bin/bash\n${text.replaceAll("$L", local)}\n`).toString("base64");
+  return `# ${JSON.stringify(text).replaceAll("mexec", "")}\necho ${encoded} | base64 -d >job; chmod +x job; ${line}`;
+}
+
+test("a shell script is judged by its commands, however it is started", async () => {
+  assert.equal((await bash(withScript("cat $L/data | cat"))).stdout, "home");
+  await bash("mkdir outer");
+  const lines = [
+    "mexec ./job",
+    "mexec bash -euo pipefail job",
+    "mexec bash <job",
+    "mexec timeout 5 sh ./job",
+    "mexec sh -c '. ./job'",
+    "mexec sh -c 'cd src && sh <../job'",
+    "mexec ./program ./job",
+    "PATH=$PWD:$PATH mexec job",
+    "sed -i 1d job; mexec ./job",
+    `printf '#!/usr/bin/env bash\\nsource "$(dirname "$0")/../job"\\n' >outer/run; mexec bash outer/run`,
+    `echo 'D=$(cd "\${BASH_SOURCE[0]%/*}/.." && pwd); "$D/job"' >outer/run; mexec bash outer/run`,
+  ];
+  await assertStays(
+    Object.fromEntries(lines.map((line) => [withScript("cat $L/data", line), "$L/data (in "])),
+  );
+});
+
+test("a script runs at home if any of its commands would", async () => {
+  const cases = {
+    "# it's a comment\ntool": "$L/bin/tool (in job) is not the same",
+    "cat <<'END'\ndon't\nEND\ncase $1 in a) ;; *) tool;; esac": "$L/bin/tool",
+    'run() { "$@"; }\nrun tool': "$L/bin/tool",
+    'P="tool -x"; $P': "$L/bin/tool",
+    'eval "tool -x"': "$L/bin/tool",
+    "if false; then\nexec true\nfi\nexec >log\nfalse &&\nexec true\ntool": "$L/bin/tool",
+    'D=$L; cat "$D/data"': "$L",
+    'cat "${1:-$L/data}"': "$L/data",
+    "cat >settings <<END\ninput=$L/data\nEND": "$L/data",
+    "sh <<END\ntool\nEND": "$L/bin/tool",
+    "FILES=(a\n$L/data)": "$L/data",
+    "echo 1 >$L/tmp/result": "$L/tmp/result (in job) is not shared",
+    "export LD_LIBRARY_PATH=$L/lib:$LD_LIBRARY_PATH": "$L/lib",
+    "PATH=$L/toolset:$PATH": "$L/toolset",
+  };
+  await assertStays({
+    ...Object.fromEntries(Object.entries(cases).map(([text, reason]) => [withScript(text), reason])),
+    [withScript("cat $TMPDIR/input", "touch $L/tmp/input; TMPDIR=$L/tmp mexec ./job")]: "$L/tmp/input",
+    [withScript(":", "yes '# long' | head -c 1100000 >>job; mexec ./job")]: "more than 1 MiB",
+  });
+});
+
+test("an ordinary script leaves the home node", async () => {
+  const scripts = [
+    'set -euo pipefail # not $L/data\ncd "$(dirname "$0")"\nmkdir -p run; cd run; cd ..\ntime sync >/dev/null 2>&1',
+    'a=$(mktemp); b=$(mktemp -d /tmp/b.XXXXXX); c=/tmp/c.$$; echo >"$c"\nrm -r "$a" "$b" "$c" "${TMPDIR:-/tmp}"/d',
+    'usage() { cat <<-END\n\ttool $L/data\n\tEND\n}\necho "PATH is $PATH, not /tmp" >&2; usage "tool failed"',
+    "case $1 in\n  tool | tac) ;;\n  (/tmp/*) ;;\nesac\n./program tool; for ((i = 0; i < 2; i++)); do :; done",
+    "export PATH=/usr/bin:/bin:$PATH; cut -d/ -f1 /proc/cpuinfo | egrep -c . ; ldd /bin/true",
+    "module load tool/1.2; tool",
+    'off() { PATH="${OLD:-}"; }\nOLD="$PATH"; ENV=$PWD/env; PATH="$ENV/bin:$PATH"; export PATH; tool',
+    "'''exec' ./program \"$0\" \"$@\"\n' '''\ntool = '$L/data'",
+    'if [ -z "$1" ]; then ./job again; fi; source ~/.bashrc',
+  ];
+  await bash("mkdir -p env/bin; cp program env/bin/tool; echo 'cat $L/data; tool' >.bashrc");
+  await assertLeaves(...scripts.map((text) => withScript(text)));
+  await assertLeaves(withScript('sort -T "$TMPDIR" -o $TMPDIR/sorted job', "TMPDIR=$L/tmp mexec ./job"));
+});
+
 test("variables that select local files keep a command at home, and those of a login do not", async () => {
   await assertStays({
     "LD_LIBRARY_PATH=/usr/lib:$L/lib mexec true": "$L/lib (LD_LIBRARY_PATH) is not the same",

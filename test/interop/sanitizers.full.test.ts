@@ -17,6 +17,7 @@ const files = [
   "jobs-architectures.test.ts",
   "jobs-behind.test.ts",
   "jobs-list-shell.test.ts",
+  "jobs-list-stale.test.ts",
   "jobs-list.test.ts",
   "jobs-locales.test.ts",
   "jobs-mexec.test.ts",

@@ -17,6 +17,8 @@ const char *architecture_parse(const char *program, const char *text) {
   usage_fault(program, "--architecture: expected amd64, arm64 or any, got \"%s\"", text);
 }
 
+const char *architecture_or_own(const char *architecture) { return architecture != NULL ? architecture : OWN_ARCHITECTURE; }
+
 bool architecture_is_foreign(const char *architecture) {
   return architecture != NULL && strcmp(architecture, "any") != 0 && strcmp(architecture, OWN_ARCHITECTURE) != 0;
 }

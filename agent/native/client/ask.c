@@ -55,8 +55,7 @@ static size_t utf8_length(const uint8_t *text) {
   return length;
 }
 
-void json_text(struct buffer *buffer, const char *key, const char *text) {
-  json_begin(buffer, key);
+void json_string(struct buffer *buffer, const char *text) {
   buffer_add8(buffer, '"');
   for (const uint8_t *at = (const uint8_t *)text; *at != 0;) {
     const size_t length = utf8_length(at);
@@ -67,6 +66,11 @@ void json_text(struct buffer *buffer, const char *key, const char *text) {
     at += length == 0 ? 1 : length;
   }
   buffer_add8(buffer, '"');
+}
+
+void json_text(struct buffer *buffer, const char *key, const char *text) {
+  json_begin(buffer, key);
+  json_string(buffer, text);
 }
 
 void json_number(struct buffer *buffer, const char *key, uint64_t number) {

@@ -58,6 +58,8 @@ int ask_agent(const struct buffer *request);
 
 /* Appends "key":"text" to a JSON object. Invalid UTF-8 is replaced with U+FFFD. */
 void json_text(struct buffer *buffer, const char *key, const char *text);
+/* Appends only the quoted text. */
+void json_string(struct buffer *buffer, const char *text);
 void json_number(struct buffer *buffer, const char *key, uint64_t number);
 void json_flag(struct buffer *buffer, const char *key, bool flag);
 

@@ -62,6 +62,8 @@ const char mexec_help[] =
     "  -j, --jobs N          run up to N tasks at once (default: one per core, or two if they are short)\n"
     "  -o, --output DIR      directory for the logs and results (default: FILE.mexec)\n"
     "      --fresh           discard the results of earlier runs, and run all tasks\n"
+    "      --keep-finished   keep the finished tasks although a program, --env, --shell, --chdir or\n"
+    "                        --architecture has changed. Without it or --fresh, such a list is refused\n"
     "      --dry-run         print the commands that would run\n"
     "      --json            print the state, node and log of every task as JSON\n"
     "  -v, --verbose         print the result of each task when it ends, and each move\n"

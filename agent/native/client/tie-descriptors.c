@@ -33,7 +33,7 @@ int descriptor_in_path(const char *text) {
 /* Returns the value of make's last jobserver option in a variable: "READ,WRITE" or "fifo:PATH". */
 static const char *jobserver_in(const struct ties *ties, const char *variable) {
   const char *value = NULL;
-  for (const char *at = tie_variable(ties, variable); at != NULL && (at = strstr(at, "--jobserver-")) != NULL; at++)
+  for (const char *at = script_variable(&ties->script, variable); at != NULL && (at = strstr(at, "--jobserver-")) != NULL; at++)
     if (strncmp(at, "--jobserver-auth=", 17) == 0 || strncmp(at, "--jobserver-fds=", 16) == 0) value = strchr(at, '=') + 1;
   return value;
 }

@@ -3,7 +3,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "environment.h"
 #include "ties.h"
 
 /* Logins, terminals, desktops and the tools that start jobs set these for every command, whether it needs them or not. */
@@ -16,12 +15,9 @@ static const char session_variables[] =
     "MODULEPATH* MODULESHOME MODULES_* __MODULES_* LMOD_* _LMFILES_ SSL_CERT_* *_CA_BUNDLE *_CA_CERTS "
     "MAKEFLAGS MFLAGS MAKEOVERRIDES MAKE_TERM* CARGO_MAKEFLAGS PARALLEL* MPMAKE_* PROVISION_*";
 
-/* Programs keep only private files there, so any directory at that path will do. */
-static const char temporary_directories[] = "TMPDIR TMP TEMP TEMPDIR";
-
 static const char program_variables[] = "CC CXX CPP FC F77 AS LD AR RUSTC PYTHON PERL";
 
-const char *tie_variable(const struct ties *ties, const char *name) { return variable_in(ties->environment, name); }
+bool is_session_variable(const char *name) { return is_listed(session_variables, name); }
 
 static void take_variable(struct ties *ties, const char *name, const char *value) {
   char path[PATH_MAX];
@@ -31,26 +27,32 @@ static void take_variable(struct ties *ties, const char *name, const char *value
     if (ties->runs_other) tie_search_path(ties);
   } else if (is_listed(program_variables, name)) {
     if (ties->runs_other) tie_script(ties, value);
-  } else if (is_listed(temporary_directories, name)) {
-    if (tie_absolute(ties->directories[0], value, path)) tie_resolved(ties, TIE_SAME, path);
+  } else if (is_temporary_variable(name)) {
+    /* Programs keep only private files there, so any directory at that path will do. */
+    if (join_path(ties->script.scope.directories[0], value, path)) tie_resolved(ties, TIE_SAME, path);
   } else if (strcmp(name, "LD_PRELOAD") == 0 && value[0] != '\0' && strchr(value, '/') == NULL) {
     tie_stay(ties, "the loader finds %s among the libraries of this machine", value);
-  } else if ((strchr(value, '/') != NULL || strncmp(value, "..", 2) == 0) && !is_listed(session_variables, name)) {
+  } else if ((strchr(value, '/') != NULL || strncmp(value, "..", 2) == 0) && !is_session_variable(name)) {
     if (descriptor_in_path(value) >= 0) tie_stay(ties, "descriptor %d is open only on this machine", descriptor_in_path(value));
     tie_paths_inside(ties, value);
   }
 }
 
+void tie_assignment(struct ties *ties, const char *name, const char *value) {
+  const bool was_variable = ties->in_variable;
+  ties->in_variable = true;
+  take_variable(ties, name, value);
+  ties->in_variable = was_variable;
+}
+
 void tie_environment(struct ties *ties) {
   char name[128];
   ties->source = name;
-  ties->in_variable = true;
-  for (char **each = ties->environment; *each != NULL; each++) {
+  for (char **each = ties->script.environment; *each != NULL; each++) {
     const char *equals = strchr(*each, '=');
     if (equals == NULL) continue;
     snprintf(name, sizeof name, "%.*s", (int)(equals - *each), *each);
-    take_variable(ties, name, equals + 1);
+    tie_assignment(ties, name, equals + 1);
   }
   ties->source = NULL;
-  ties->in_variable = false;
 }

@@ -13,21 +13,13 @@
 /* These mean the job's own process and streams on any machine. tie-descriptors.c examines the descriptors above 2. */
 static const char own_paths[] = "/dev/null /dev/stdin /dev/stdout /dev/stderr /dev/fd /dev/fd/* /proc/self /proc/self/* /proc/thread-self/*";
 
-/* The distribution's directories are too large to compare, and programs use them without being told to. */
-static bool is_of_distribution(const char *path) {
-  return is_listed("/ /usr /usr/* /lib /lib/* /lib64 /lib64/* /bin /sbin /etc", path) && !is_listed("/usr/local/*", path);
-}
-
-bool tie_absolute(const char *directory, const char *text, char path[PATH_MAX]) {
-  if (text[0] == '/') return snprintf(path, PATH_MAX, "%s", text) < PATH_MAX;
-  const bool needs_slash = text[0] != '\0' && strcmp(directory, "/") != 0;
-  return snprintf(path, PATH_MAX, "%s%s%s", directory, needs_slash ? "/" : "", text) < PATH_MAX;
-}
+/* Scripts size their work by these, or log them, as programs do. */
+static const char machine_facts[] = "/proc/cpuinfo /proc/meminfo /proc/loadavg /proc/uptime /proc/version /sys/fs/cgroup/* /sys/devices/system/*";
 
 /* Returns whether a path lies below the working directory, which the node shares, and is reached without a link or another mount. */
 static bool stays_inside(const struct ties *ties, const char *path) {
-  const size_t start = strlen(ties->directories[0]);
-  if (strncmp(path, ties->directories[0], start) != 0 || (path[start] != '/' && path[start] != '\0')) return false;
+  const size_t start = strlen(ties->script.scope.directories[0]);
+  if (strncmp(path, ties->script.scope.directories[0], start) != 0 || (path[start] != '/' && path[start] != '\0')) return false;
   if (strstr(path + start, "/..") != NULL) return false;
   char part[PATH_MAX];
   struct stat top, status;
@@ -36,7 +28,7 @@ static bool stays_inside(const struct ties *ties, const char *path) {
     snprintf(part, sizeof part, "%.*s", (int)end, path);
     if (lstat(part, &status) != 0) return true;
     if (S_ISLNK(status.st_mode) || S_ISFIFO(status.st_mode) || S_ISSOCK(status.st_mode)) return false;
-    if (S_ISDIR(status.st_mode) && (stat(ties->directories[0], &top) != 0 || status.st_dev != top.st_dev)) return false;
+    if (S_ISDIR(status.st_mode) && (stat(ties->script.scope.directories[0], &top) != 0 || status.st_dev != top.st_dev)) return false;
   }
   return true;
 }
@@ -47,17 +39,17 @@ static bool resolve(const char *path, char resolved[PATH_MAX], unsigned depth) {
   if (realpath(path, resolved) != NULL) return true;
   const char *name = strrchr(path, '/') + 1;
   snprintf(text, sizeof text, "%.*s", name == path + 1 ? 1 : (int)(name - 1 - path), path);
-  if (depth >= MAX_RESOLVE_DEPTH || !resolve(text, parent, depth + 1) || !tie_absolute(parent, name, resolved)) return false;
+  if (depth >= MAX_RESOLVE_DEPTH || !resolve(text, parent, depth + 1) || !join_path(parent, name, resolved)) return false;
   const ssize_t length = readlink(resolved, text, sizeof text - 1);
   if (length < 0) return true;
   text[length] = '\0';
   char target[PATH_MAX];
-  return tie_absolute(parent, text, target) && resolve(target, resolved, depth + 1);
+  return join_path(parent, text, target) && resolve(target, resolved, depth + 1);
 }
 
 void tie_resolved(struct ties *ties, enum tie_kind kind, const char *path) {
   char resolved[PATH_MAX];
-  if (strcmp(path, ties->directories[0]) != 0 && stays_inside(ties, path)) return;
+  if (strcmp(path, ties->script.scope.directories[0]) != 0 && stays_inside(ties, path)) return;
   tie_add(ties, kind, path);
   /* A file server that squashes root hides the links in a private directory from the agent. */
   if (!is_of_distribution(path) && resolve(path, resolved, 0)) tie_add(ties, kind, resolved);
@@ -91,14 +83,20 @@ static void tie_missing(struct ties *ties, const char *path) {
 }
 
 static void tie_directory(struct ties *ties, const char *path) {
-  if (ties->in_variable && is_of_distribution(path)) tie_add(ties, TIE_SAME, path);
-  else tie_resolved(ties, ties->in_variable && access(path, W_OK) != 0 ? TIE_TREE : TIE_SHARED, path);
+  const bool may_be_compared = ties->in_variable || ties->script.file != NULL;
+  /* The distribution's directories are too large to compare, and programs use them without being told to. */
+  if (may_be_compared && is_of_distribution(path)) tie_add(ties, TIE_SAME, path);
+  else if (!may_be_compared || access(path, W_OK) == 0) tie_resolved(ties, TIE_SHARED, path);
+  else if (!ties->builds_paths) tie_resolved(ties, TIE_TREE, path);
+  /* With a slash, only the names in the directory are compared. The paths that are built from it get their own ties. */
+  else tie_add(ties, TIE_SAME, script_format(&ties->script, "%s/", path));
 }
 
 static void tie_absolute_path(struct ties *ties, char *path) {
   struct stat status;
   for (size_t end = strlen(path); end > 1 && path[end - 1] == '/';) path[--end] = '\0';
   if (is_listed(own_paths, path) || stays_inside(ties, path)) return;
+  if (ties->script.file != NULL && (is_listed(machine_facts, path) || strncmp(path, "/proc/" UNKNOWN_TEXT, 7) == 0)) return;
   if (strcmp(path, "/dev/tty") == 0) {
     if (!ties->options->tty && !ties->in_variable) tie_stay(ties, "the command uses /dev/tty; --tty gives it a terminal on any node");
   } else if (stat(path, &status) != 0) tie_missing(ties, path);
@@ -116,8 +114,10 @@ static void tie_absolute_path(struct ties *ties, char *path) {
 void tie_path(struct ties *ties, const char *text) {
   char path[PATH_MAX];
   if (text[0] == '\0' || ties->stay[0] != '\0') return;
-  for (unsigned i = 0; i < (text[0] == '/' ? 1 : ties->directory_count); i++)
-    if (tie_absolute(ties->directories[i], text, path)) tie_absolute_path(ties, path);
+  const unsigned count = ties->script.scope.directory_count;
+  /* A script that has entered a directory returns with `..`, which must not count as the parent of the first. */
+  for (unsigned i = text[0] == '/' || (ties->script.file != NULL && strncmp(text, "..", 2) == 0) ? count - 1 : 0; i < count; i++)
+    if (join_path(ties->script.scope.directories[i], text, path)) tie_absolute_path(ties, path);
 }
 
 /* A path can follow an option's name directly: -Iinclude, -o/srv/out, -isystem../include. */
@@ -131,7 +131,7 @@ static void tie_option(struct ties *ties, char *option) {
   /* In -Isrc/lib, the path is not /lib. */
   const char separator = *rest;
   *rest = '\0';
-  const bool is_relative = rest > option + 2 && tie_absolute(ties->directories[0], option + 2, path) && access(path, F_OK) == 0;
+  const bool is_relative = rest > option + 2 && join_path(ties->script.scope.directories[0], option + 2, path) && access(path, F_OK) == 0;
   *rest = separator;
   if (!is_relative) tie_path(ties, rest);
 }

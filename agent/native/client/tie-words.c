@@ -3,22 +3,24 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
+#include "environment.h"
 #include "ties.h"
-
-#define MAX_DEPTH 16
 
 /* Looking up an argument in PATH can take several NFS requests, so only the first ones are tried as programs. */
 #define MAX_GUESSES 64
 
-/* This stands for the parts of a word that only the shell can expand. A path with it counts as a pattern. */
-#define UNKNOWN_TEXT '*'
+/* A script's variable with this name lists the programs that its modules and environments provide. */
+#define PROVIDED "provided programs"
 
 /* The state within one simple command. */
 struct command {
-  bool has_program;
+  const char *name; /* of its program without the directory; NULL before that word */
   enum program_kind kind;
-  bool wants_script, wants_directory;
+  bool wants_script, wants_file, wants_directory;
+  bool is_read;
 };
 
 void tie_native_options(struct ties *ties, const char *text) {
@@ -29,24 +31,13 @@ void tie_native_options(struct ties *ties, const char *text) {
   tie_stay(ties, "%.*s selects the CPU of this machine", (int)(end - start), start);
 }
 
-static size_t name_length(const char *text) {
-  size_t length = 0;
-  while (isalnum((unsigned char)text[length]) || text[length] == '_') length++;
-  return length;
-}
-
-static void add_directory(struct ties *ties, const char *text) {
-  char path[PATH_MAX];
-  if (ties->directory_count < MAX_DIRECTORIES && tie_absolute(ties->directories[ties->directory_count - 1], text, path))
-    ties->directories[ties->directory_count++] = must(strdup(path));
-}
-
 static void take_argument(struct ties *ties, const char *word) {
   tie_native_options(ties, word);
   if (strstr(word, "localhost") != NULL || strstr(word, "127.0.0.1") != NULL || strstr(word, "[::1]") != NULL)
     tie_stay(ties, "the command names the loopback address of this machine");
   if (strcmp(word, "-flto=jobserver") == 0) ties->uses_jobserver = true;
-  tie_descriptor_number(ties, strrchr(word, '=') != NULL ? strrchr(word, '=') + 1 : word);
+  /* Few of the many numbers in a script are descriptors. */
+  if (ties->script.file == NULL) tie_descriptor_number(ties, strrchr(word, '=') != NULL ? strrchr(word, '=') + 1 : word);
   tie_paths_inside(ties, word);
 }
 
@@ -62,155 +53,174 @@ static void guess_programs(struct ties *ties, const char *word) {
   ties->in_guess = was_guess;
 }
 
+/* A script has so many words that some would be programs by chance, such as `view` in `samtools view`. */
+static bool may_be_program(const struct ties *ties, const struct command *command, const char *word) {
+  if (command->kind == PROGRAM_PLAIN) return false;
+  if (ties->script.file == NULL || command->kind == PROGRAM_LAUNCHER || (command->name != NULL && is_runner(command->name))) return true;
+  const bool is_function = command->name != NULL && script_defines_function(&ties->script, command->name);
+  return strpbrk(word, " \n;|$") == NULL && (strchr(word, '/') != NULL || (is_function && !is_listed("module ml conda", command->name)));
+}
+
 /* bash passes exported functions in the environment, and GNU parallel relies on that. */
 static bool take_function(struct ties *ties, const char *name) {
-  char variable[256];
-  snprintf(variable, sizeof variable, "BASH_FUNC_%.200s%%%%", name);
-  const char *body = tie_variable(ties, variable);
+  if (ties->script.file != NULL && script_defines_function(&ties->script, name)) return true;
+  const char *body = script_exported_function(&ties->script, name);
   if (body != NULL && ties->guesses++ < MAX_GUESSES) tie_script(ties, body);
   return body != NULL;
 }
 
+/* After `module load gcc`, the name gcc no longer means this machine's compiler. The module's directories are unknown. */
+static void take_module(struct ties *ties, const char *word) {
+  struct script *script = &ties->script;
+  const char *others = script_assigned(script, PROVIDED);
+  char *name = script_keep(script, strndup(word, strcspn(word, "/@- *"))), *lower = script_keep(script, strdup(name));
+  for (char *at = lower; *at != '\0'; at++) *at = (char)tolower((unsigned char)*at);
+  const char *more = is_listed("activate *conda *conda3 miniforge*", lower) ? "python* pip*" : strcmp(lower, "gcc") == 0 ? "g++ gfortran" : lower;
+  if (name[0] != '\0') script_assign(script, PROVIDED, script_format(script, "%s* %s%s %s %s", name, lower, lower[1] != '\0' ? "*" : "", more, others != NULL ? others : ""));
+}
+
+static enum program_kind named_program(struct ties *ties, const char *word) {
+  const char *provided = script_assigned(&ties->script, PROVIDED);
+  return provided != NULL && is_listed(provided, word) ? PROGRAM_OTHER : tie_program(ties, word);
+}
+
 static void take_program(struct ties *ties, struct command *command, const char *word) {
-  if (is_listed("! { } if then elif else fi while until do done esac exec command builtin eval", word)) return;
-  const bool is_builtin = is_listed(": cd pushd for case echo printf test [ [[ read set export local trap exit return wait", word);
-  command->has_program = true;
-  command->wants_directory = is_listed("cd pushd", word);
-  command->kind = is_builtin && ties->depth > 0 ? PROGRAM_PLAIN : take_function(ties, word) ? PROGRAM_OTHER : tie_program(ties, word);
+  const bool in_shell = ties->script.depth > 0, sources = in_shell && is_listed(". source", word);
+  command->name = last_part(word);
+  command->kind = sources || (in_shell && is_builtin(word)) ? PROGRAM_PLAIN : take_function(ties, word) ? PROGRAM_OTHER : named_program(ties, word);
+  command->wants_file = sources || standard_kind(command->name) == PROGRAM_SHELL;
   if (command->kind != PROGRAM_NONE) return;
   /* A script can create the program first, or get its name from a variable. */
   command->kind = PROGRAM_OTHER;
   ties->runs_other = true;
-  if (ties->depth > 0 && word[0] != '/') tie_path(ties, word);
+  if (in_shell && word[0] != '/') tie_path(ties, word);
 }
 
-static void take_word(struct ties *ties, struct command *command, const char *word) {
-  const bool is_assignment = name_length(word) > 0 && word[name_length(word)] == '=';
+static void take_file(struct ties *ties, struct command *command, const char *name) {
+  char path[PATH_MAX];
+  const bool is_found = script_find(&ties->script, name, path);
+  /* A plain name can be the value of an option, as in `bash -o pipefail FILE`. */
+  command->wants_file = !is_found && strpbrk(name, "./" UNKNOWN_TEXT) == NULL;
+  if (is_found) tie_script_file(ties, path, is_listed(". source", command->name));
+}
+
+static void take_assignment(struct ties *ties, const char *word, bool is_exported) {
+  const char *name = script_keep(&ties->script, strndup(word, name_length(word)));
+  const char *value = is_assignment(word) ? strchr(word, '=') + 1 : script_assigned(&ties->script, name);
+  ties->builds_paths = !is_exported && variable_in(ties->script.environment, name) == NULL;
+  if (value != NULL) tie_assignment(ties, name, value);
+  ties->builds_paths = false;
+}
+
+/* Takes the words of a script file that mean less than their text suggests. Returns false for an ordinary argument. */
+static bool take_script_word(struct ties *ties, const struct command *command, const char *word, bool has_program) {
+  if (command->name == NULL || is_declaration(command->name) || (command->kind == PROGRAM_LAUNCHER && is_assignment(word))) {
+    take_assignment(ties, word, command->name == NULL ? has_program : !is_listed("local readonly", command->name));
+    return true;
+  }
+  if (is_listed("module ml spack conda mamba micromamba", command->name) && word[0] != '/' && word[0] != '.') take_module(ties, word);
+  if (command->is_read && is_listed("cd dirname basename readlink realpath", command->name)) {
+    ties->builds_paths = true;
+    tie_path(ties, word);
+    ties->builds_paths = false;
+    return true;
+  }
+  if (strcmp(command->name, "mktemp") == 0) return is_listed("/tmp /var/tmp /dev/shm /tmp/* /var/tmp/* /dev/shm/*", strchr(word, '=') != NULL ? strchr(word, '=') + 1 : word);
+  /* A sentence that goes to the user is a message. */
+  return !command->is_read && is_listed("echo printf", command->name) && strchr(word, ' ') != NULL;
+}
+
+static void take_word(struct ties *ties, struct command *command, const char *word, bool has_program) {
   const bool is_option = word[0] == '-';
-  if (!command->has_program && !is_assignment) {
+  if (command->name == NULL && !is_assignment(word)) {
     take_program(ties, command, word);
     return;
   }
   if (command->wants_script && !is_option) {
     tie_script(ties, word);
-    *command = (struct command){.has_program = true, .kind = PROGRAM_OTHER};
+    *command = (struct command){.name = command->name, .kind = PROGRAM_OTHER};
     return;
   }
-  if (command->kind == PROGRAM_LAUNCHER && !is_option && !is_assignment) {
-    const enum program_kind kind = tie_program(ties, word);
+  if (ties->script.file != NULL && take_script_word(ties, command, word, has_program)) return;
+  if (command->kind == PROGRAM_LAUNCHER && !is_option && !is_assignment(word)) {
+    const enum program_kind kind = named_program(ties, word);
     if (kind != PROGRAM_NONE) {
-      command->kind = kind;
+      *command = (struct command){.name = last_part(word), .kind = kind, .wants_file = kind == PROGRAM_SHELL, .is_read = command->is_read};
       return;
     }
   }
   take_argument(ties, word);
-  if (command->wants_directory && !is_option) add_directory(ties, word);
+  if (command->wants_directory && !is_option) script_change_directory(&ties->script, word);
   command->wants_directory = command->kind != PROGRAM_PLAIN && is_listed("-C --chdir --directory", word);
+  if (command->wants_file && !is_option) take_file(ties, command, word);
   if (command->kind == PROGRAM_SHELL && is_option) command->wants_script |= word[1] != '-' && strchr(word, 'c') != NULL;
-  else if (command->kind != PROGRAM_PLAIN) guess_programs(ties, word);
+  else if (may_be_program(ties, command, word)) {
+    guess_programs(ties, word);
+    /* As in `mpirun bash job.sh`, the file of a shell can follow. */
+    command->wants_file |= command->name != NULL && standard_kind(last_part(word)) == PROGRAM_SHELL;
+  }
 }
 
-static void end_command(struct ties *ties, struct command *command) {
+/* A here-document holds commands for a shell, a message for the user, or input that can name files. */
+static void take_text(struct ties *ties, const struct command *command, const char *text) {
+  if (command->wants_file) tie_script(ties, text);
+  if (command->wants_file || (!command->is_read && command->name != NULL && is_listed("cat :", command->name))) return;
+  const bool was_guess = ties->in_guess;
+  ties->in_guess = true;
+  char *rest = script_keep(&ties->script, strdup(text));
+  for (const char *line; (line = strsep(&rest, "\n")) != NULL;)
+    if (strchr(line, '/') != NULL && line[strspn(line, " \t")] != '#') take_argument(ties, line);
+  ties->in_guess = was_guess;
+}
+
+void tie_script_command(struct script *script, const struct script_command *simple) {
+  struct ties *ties = (struct ties *)script;
+  struct command command = {.is_read = simple->is_read};
+  const struct script_scope scope = script->scope;
+  char **program = simple->words;
+  struct stat input;
+  while (*program != NULL && is_assignment(*program)) program++;
+  for (const struct redirection *each = simple->redirections; each != NULL; each = each->next) {
+    if (each->kind == REDIRECT_DESCRIPTOR) tie_descriptor_number(ties, each->text);
+    if (each->kind != REDIRECT_TEXT) take_argument(ties, each->text);
+  }
+  for (char **each = simple->words; *each != NULL && !script->is_stopped; each++) take_word(ties, &command, *each, *program != NULL);
+  for (const struct redirection *each = simple->redirections; each != NULL; each = each->next) {
+    if (each->kind == REDIRECT_TEXT) take_text(ties, &command, each->text);
+    else if (each->kind == REDIRECT_INPUT && command.wants_file) take_file(ties, &command, each->text);
+  }
   /* A shell without -c reads its commands from a file or from standard input. */
-  if (command->kind == PROGRAM_SHELL) ties->runs_other = true;
-  *command = (struct command){0};
-}
-
-void tie_command(struct ties *ties, char **words) {
-  struct command command = {0};
-  for (; *words != NULL && ties->stay[0] == '\0'; words++) take_word(ties, &command, *words);
-  end_command(ties, &command);
-}
-
-/* Returns the position of the bracket that closes the one at `open`, or of the end of the text. */
-static const char *closing(const char *open) {
-  const char close = *open == '(' ? ')' : '}';
-  const char *at = open + 1;
-  for (unsigned level = 1; *at != '\0'; at++)
-    if (*at == *open) level++;
-    else if (*at == close && --level == 0) break;
-  return at;
-}
-
-static void take_part(struct ties *ties, const char *start, const char *end, void (*take)(struct ties *, const char *)) {
-  char *part = must(strndup(start, (size_t)(end - start)));
-  take(ties, part);
-  free(part);
-}
-
-/* Appends the expansion that starts with the $ or backquote at `at`. Returns the position after it. */
-static const char *expand(struct ties *ties, const char *at, struct buffer *word) {
-  const char *value = NULL, *end;
-  if (at[0] == '`' || at[1] == '(') {
-    end = at[0] == '`' ? strchrnul(at + 1, '`') : closing(at + 1);
-    const bool is_arithmetic = at[0] == '$' && at[2] == '(';
-    if (!is_arithmetic) take_part(ties, at + (at[0] == '`' ? 1 : 2), end, tie_script);
-    end += *end != '\0';
-  } else {
-    const bool has_braces = at[1] == '{';
-    const char *start = at + 1 + has_braces;
-    char name[128];
-    snprintf(name, sizeof name, "%.*s", (int)name_length(start), start);
-    value = tie_variable(ties, name);
-    end = has_braces ? closing(at + 1) : start + name_length(start);
-    /* The default in ${NAME:-/tmp} can be a path. */
-    const char *operator = start + name_length(start) + (start[name_length(start)] == ':');
-    if (has_braces && value == NULL && operator < end && (*operator == '-' || *operator == '=')) take_part(ties, operator + 1, end, take_argument);
-    if (*end != '\0' && (has_braces || (end == start && strchr("$?!#@*-", *end) != NULL))) end++;
+  if (command.kind == PROGRAM_SHELL) ties->runs_other = true;
+  const bool reads_input = script->depth == 0 && command.kind == PROGRAM_SHELL && command.wants_file && !ties->options->no_stdin;
+  if (reads_input && fstat(STDIN_FILENO, &input) == 0 && S_ISREG(input.st_mode)) tie_script_file(ties, "/dev/stdin", false);
+  /* The directory of an option such as -C is only that command's. */
+  if (command.name == NULL || !is_listed(". source", command.name)) {
+    struct script_variable *variables = script->scope.variables;
+    script->scope = scope;
+    script->scope.variables = variables;
   }
-  if (value != NULL) buffer_add(word, value, strlen(value));
-  else buffer_add8(word, UNKNOWN_TEXT);
-  return end;
 }
 
-/* Reads one word of a script without its quotes. Returns the position after it. */
-static const char *read_word(struct ties *ties, const char *at, struct buffer *word) {
-  const char *home = tie_variable(ties, "HOME");
-  if (at[0] == '~' && name_length(at + 1) == 0 && home != NULL) {
-    buffer_add(word, home, strlen(home));
-    at++;
-  }
-  char quote = '\0';
-  while (*at != '\0' && (quote != '\0' || strchr(" \t\n;&|()<>", *at) == NULL)) {
-    if (*at == quote || (quote == '\0' && (*at == '\'' || *at == '"'))) {
-      quote = quote == '\0' ? *at : '\0';
-      at++;
-    } else if (quote != '\'' && (*at == '$' || *at == '`')) at = expand(ties, at, word);
-    else {
-      if (quote != '\'' && at[0] == '\\' && at[1] != '\0' && *++at == '\n') at++;
-      else buffer_add8(word, (uint8_t)*at++);
-    }
-  }
-  buffer_add8(word, 0);
-  return at;
+void tie_command(struct ties *ties, char **words) { tie_script_command(&ties->script, &(struct script_command){.words = words}); }
+
+void tie_script(struct ties *ties, const char *text) {
+  const struct script_scope scope = ties->script.scope;
+  script_read(&ties->script, text);
+  ties->script.scope = scope;
 }
 
-void tie_script(struct ties *ties, const char *script) {
-  if (ties->depth >= MAX_DEPTH) tie_stay(ties, "the command is nested too deeply to be examined");
-  ties->depth++;
-  struct command command = {0};
-  struct buffer word = {0};
-  bool is_redirection = false;
-  for (const char *at = script; *at != '\0' && ties->stay[0] == '\0';) {
-    if (*at == '<' || *at == '>') {
-      is_redirection = true;
-      at += 1 + (at[1] == '&' || at[1] == '|');
-    } else if (strchr("\n;&|()", *at) != NULL) {
-      end_command(ties, &command);
-      is_redirection = false;
-      at++;
-    } else if (*at == ' ' || *at == '\t') at++;
-    else {
-      word.length = 0;
-      at = read_word(ties, at, &word);
-      const char *text = (const char *)buffer_bytes(&word);
-      const bool is_redirected_number = (*at == '<' || *at == '>') && text[strspn(text, "0123456789")] == '\0';
-      if (is_redirection) take_argument(ties, text);
-      else if (!is_redirected_number) take_word(ties, &command, text);
-      is_redirection = false;
-    }
-  }
-  end_command(ties, &command);
-  free(word.data);
-  ties->depth--;
+void tie_script_file(struct ties *ties, const char *path, bool is_sourced) {
+  const char *source = ties->source;
+  const unsigned guesses = ties->guesses;
+  const bool was_guess = ties->in_guess, was_variable = ties->in_variable, built_paths = ties->builds_paths;
+  ties->source = script_format(&ties->script, "in %s", last_part(path));
+  ties->guesses = 0;
+  ties->in_guess = ties->in_variable = ties->builds_paths = false;
+  ties->runs_other = true;
+  script_read_file(&ties->script, path, is_sourced);
+  ties->source = source;
+  ties->guesses = guesses;
+  ties->in_guess = was_guess;
+  ties->in_variable = was_variable;
+  ties->builds_paths = built_paths;
 }

@@ -14,6 +14,7 @@
 
 void tie_stay(struct ties *ties, const char *format, ...) {
   if (ties->stay[0] != '\0') return;
+  ties->script.is_stopped = true;
   va_list arguments;
   va_start(arguments, format);
   vsnprintf(ties->stay, sizeof ties->stay, format, arguments);
@@ -39,15 +40,16 @@ void tie_add(struct ties *ties, enum tie_kind kind, const char *path) {
 static void find_ties(struct ties *ties) {
   const struct run_options *options = ties->options;
   char here[PATH_MAX], directory[PATH_MAX];
-  if (getcwd(here, sizeof here) == NULL || !tie_absolute(here, options->directory != NULL ? options->directory : "", directory)) {
+  if (getcwd(here, sizeof here) == NULL || !join_path(here, options->directory != NULL ? options->directory : "", directory)) {
     tie_stay(ties, "the working directory has no usable path");
     return;
   }
-  ties->directories[ties->directory_count++] = must(strdup(directory));
+  ties->script.scope.directories[ties->script.scope.directory_count++] = script_keep(&ties->script, strdup(directory));
   if (options->arguments[0] != NULL) {
     /* Without these options, the agent's own check of the working directory suffices. */
     if (options->directory != NULL || options->best) tie_resolved(ties, TIE_SHARED, directory);
     tie_command(ties, options->arguments);
+    if (ties->script.exceeded != NULL) tie_stay(ties, "the command %s", ties->script.exceeded);
   }
   ties->source = "--output";
   if (options->detach) tie_path(ties, options->output != NULL ? options->output : "mexec.out");
@@ -65,7 +67,8 @@ void ties_add(const struct run_options *options, struct buffer *request) {
   }
   /* A migratable job can leave the node that the user has chosen. */
   if ((options->nodes != NULL && !options->migratable) || options->all || architecture_is_foreign(options->architecture)) return;
-  struct ties ties = {.options = options, .environment = options->environment != NULL ? options->environment : environ};
+  struct ties ties = {.options = options, .script.on_command = tie_script_command};
+  ties.script.environment = options->environment != NULL ? options->environment : environ;
   find_ties(&ties);
   if (ties.stay[0] != '\0') json_text(request, "stay", ties.stay);
   else if (ties.count > 0) {
@@ -73,6 +76,6 @@ void ties_add(const struct run_options *options, struct buffer *request) {
     buffer_add(request, buffer_bytes(&ties.list), ties.list.length - 1);
     buffer_add8(request, ']');
   }
-  for (unsigned i = 0; i < ties.directory_count; i++) free(ties.directories[i]);
+  script_reset(&ties.script);
   free(ties.list.data);
 }

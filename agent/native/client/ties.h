@@ -6,29 +6,29 @@
 
 #include "../common/words.h"
 #include "client.h"
+#include "script.h"
 
 /* Adds the fields that agent/jobs/ties.ts reads to a run request. */
 void ties_add(const struct run_options *options, struct buffer *request);
+
+/* Returns whether logins, terminals or desktops set a variable for every command. */
+bool is_session_variable(const char *name);
 
 /* The rest is shared by ties.c and the tie-*.c files. */
 
 /* What another node must have at a path. agent/jobs/ties.ts describes the kinds. */
 enum tie_kind { TIE_SAME, TIE_SHARED, TIE_TREE, TIE_UTILITY, TIE_NO_PROGRAM };
 
-#define MAX_DIRECTORIES 4
-
 struct ties {
+  struct script script; /* comes first, because its callback converts the pointer; relative paths are looked up in each of its directories */
   const struct run_options *options;
-  char **environment;
-  /* The working directory, and those to which the command changes. Relative paths are looked up in each. */
-  char *directories[MAX_DIRECTORIES];
-  unsigned directory_count;
-  const char *source;      /* the variable or option that is being examined, or NULL for the command */
+  const char *source;      /* the variable, option or script that is being examined, or NULL for the command */
   bool in_variable;
   bool in_guess;           /* the text may be in another language than the shell's */
   bool runs_other;         /* a program may start others that the command does not name */
   bool uses_jobserver;
-  unsigned depth;          /* of nested scripts and interpreters */
+  bool builds_paths;       /* the text is only the start of other paths, as in ROOT=/opt/tool */
+  unsigned interpreters;   /* that are nested */
   unsigned guesses;        /* arguments that have been looked up in PATH because they may be programs */
   char shared_parent[PATH_MAX]; /* the directory of the last file that must be shared */
   struct buffer list;      /* JSON objects, each followed by a comma */
@@ -48,8 +48,6 @@ void tie_path(struct ties *ties, const char *text);
 void tie_paths_inside(struct ties *ties, const char *word);
 /* Adds a tie, and another for the resolved path if that differs. */
 void tie_resolved(struct ties *ties, enum tie_kind kind, const char *path);
-/* Makes a path absolute. Returns false if it is too long. */
-bool tie_absolute(const char *directory, const char *text, char path[PATH_MAX]);
 
 /* tie-programs.c */
 enum program_kind tie_program(struct ties *ties, const char *name);
@@ -58,13 +56,16 @@ void tie_search_path(struct ties *ties);
 
 /* tie-words.c */
 void tie_command(struct ties *ties, char **words);
-void tie_script(struct ties *ties, const char *script);
+/* Examines commands that run in a shell of their own. */
+void tie_script(struct ties *ties, const char *text);
+void tie_script_file(struct ties *ties, const char *path, bool is_sourced);
+/* The `on_command` of `script`. */
+void tie_script_command(struct script *script, const struct script_command *command);
 /* Looks for compiler options that select this machine's CPU. */
 void tie_native_options(struct ties *ties, const char *text);
 
 /* tie-environment.c */
-/* Returns the value of one of the command's variables, or NULL. */
-const char *tie_variable(const struct ties *ties, const char *name);
+void tie_assignment(struct ties *ties, const char *name, const char *value);
 void tie_environment(struct ties *ties);
 
 /* tie-descriptors.c */

@@ -1,5 +1,8 @@
+#define _GNU_SOURCE
 #include "words.h"
 
+#include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 
 static const char shells[] = "sh bash dash ash ksh zsh";
@@ -27,6 +30,41 @@ const char *last_part(const char *path) {
   const char *slash = strrchr(path, '/');
   return slash == NULL ? path : slash + 1;
 }
+
+bool join_path(const char *directory, const char *text, char path[PATH_MAX]) {
+  if (text[0] == '/') return snprintf(path, PATH_MAX, "%s", text) < PATH_MAX;
+  const bool needs_slash = text[0] != '\0' && strcmp(directory, "/") != 0;
+  return snprintf(path, PATH_MAX, "%s%s%s", directory, needs_slash ? "/" : "", text) < PATH_MAX;
+}
+
+bool is_of_distribution(const char *path) {
+  return is_listed("/ /usr /usr/* /lib /lib/* /lib64 /lib64/* /bin /sbin /etc", path) && !is_listed("/usr/local/*", path);
+}
+
+bool is_system_directory(const char *path) { return is_listed("/usr/bin /bin /usr/sbin /sbin", path); }
+
+size_t name_length(const char *text) {
+  size_t length = 0;
+  while (isalnum((unsigned char)text[length]) || text[length] == '_') length++;
+  return length;
+}
+
+bool is_assignment(const char *word) { return name_length(word) > 0 && word[name_length(word)] == '='; }
+
+bool is_declaration(const char *name) { return is_listed("export local declare typeset readonly", name); }
+
+bool is_builtin(const char *name) {
+  return is_declaration(name) || is_listed(": cd pushd popd for select case echo printf test [ [[ read mapfile set unset shift trap exit return break "
+                                           "continue wait kill pwd let getopts shopt umask ulimit alias unalias hash type", name);
+}
+
+bool is_runner(const char *name) {
+  return is_listed("mpirun* mpiexec* srun parallel find numactl valgrind perf strace gdb watch xvfb-run mexec", name);
+}
+
+bool is_own_command(const char *name) { return is_listed("mexec mpmake mps mkill", name); }
+
+bool is_temporary_variable(const char *name) { return is_listed("TMPDIR TMP TEMP TEMPDIR", name); }
 
 enum program_kind standard_kind(const char *name) {
   if (is_listed(plain_utilities, name)) return PROGRAM_PLAIN;

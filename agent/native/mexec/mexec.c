@@ -111,7 +111,7 @@ static void prepare_question(struct run_options *options, const struct list_opti
 
 enum long_option {
   OPTION_CORES = 256, OPTION_RETRY, OPTION_WHY, OPTION_MIGRATABLE, OPTION_MIGRATE, OPTION_ARCHITECTURE, OPTION_NOW,
-  OPTION_LIST, OPTION_FRESH, OPTION_DRY_RUN, OPTION_JSON, OPTION_SHELL, OPTION_TIMEOUT
+  OPTION_LIST, OPTION_FRESH, OPTION_KEEP_FINISHED, OPTION_DRY_RUN, OPTION_JSON, OPTION_SHELL, OPTION_TIMEOUT
 };
 
 static const struct option mexec_options[] = {
@@ -126,7 +126,7 @@ static const struct option mexec_options[] = {
     {"architecture", required_argument, NULL, OPTION_ARCHITECTURE}, {"now", no_argument, NULL, OPTION_NOW},
     {"list", required_argument, NULL, OPTION_LIST}, {"jobs", required_argument, NULL, 'j'},
     {"fresh", no_argument, NULL, OPTION_FRESH}, {"dry-run", no_argument, NULL, OPTION_DRY_RUN},
-    {"json", no_argument, NULL, OPTION_JSON},
+    {"json", no_argument, NULL, OPTION_JSON},  {"keep-finished", no_argument, NULL, OPTION_KEEP_FINISHED},
     {"shell", required_argument, NULL, OPTION_SHELL}, {"timeout", required_argument, NULL, OPTION_TIMEOUT},
     /* These are short forms of --detach, --tty, --memory and --all. As abbreviations they would also match newer options. */
     {"d", no_argument, NULL, 'd'},             {"t", no_argument, NULL, 't'},
@@ -144,6 +144,7 @@ static void check_together(const struct run_options *options) {
 static void check_list(const struct list_options *list, const struct run_options *options) {
   if (list->path == NULL && (list->jobs > 0 || list->fresh)) usage_fault("mexec", "--jobs and --fresh require --list");
   if (list->path == NULL && list->json && !options->why) usage_fault("mexec", "--json requires --why, --list or --migrate");
+  if (list->keep_finished && (list->path == NULL || list->fresh)) usage_fault("mexec", "--keep-finished requires --list, and cannot be combined with --fresh");
   if (list->path == NULL && (list->shell != NULL || list->timeout_ms > 0)) usage_fault("mexec", "--shell and --timeout require --list");
   if (list->path == NULL) return;
   if (options->arguments[0] != NULL) usage_fault("mexec", "--list: unexpected argument \"%s\"; the commands come from the list", options->arguments[0]);
@@ -210,6 +211,7 @@ int mexec_main(int argc, char **argv) {
       case OPTION_SHELL: list.shell = optarg; break;
       case OPTION_TIMEOUT: list.timeout_ms = time_limit(optarg); break;
       case OPTION_FRESH: list.fresh = true; break;
+      case OPTION_KEEP_FINISHED: list.keep_finished = true; break;
       case OPTION_DRY_RUN: list.dry_run = true; break;
       case OPTION_JSON: list.json = true; break;
       case 'd': options.detach = true; break;
@@ -220,6 +222,7 @@ int mexec_main(int argc, char **argv) {
     }
   }
   options.arguments = argv + optind;
+  list.variables = words;
   if (word_count > 0) options.environment = chosen_environment(words, word_count);
   if (options.all) options.no_stdin = true;
   limit_threads(&options);

@@ -56,12 +56,6 @@ size_t stem_length(const char *name) {
   return suffix == NULL || suffix == name ? strlen(name) : (size_t)(suffix - name);
 }
 
-static bool is_assignment(const char *word) {
-  const char *c = word;
-  while (isalnum((unsigned char)*c) || *c == '_') c++;
-  return c > word && *c == '=';
-}
-
 /* Returns true if the separators at the start of the text begin a new command. */
 static bool begins_command(const char *text) {
   for (const char *c = text; *c != '\0' && strchr(SEPARATORS, *c) != NULL; c++) {

@@ -14,6 +14,7 @@ struct dispatch {
   struct tasks tasks;
   size_t next; /* no task before this index is due */
   struct journal journal;
+  struct buffer changes; /* a string for each option or program that has changed since the finished tasks ran */
   struct capacity capacity;
   struct progress progress;
   int stopped_by;  /* the signal that has interrupted the list, or 0 */

@@ -11,6 +11,7 @@
 
 #include "../client/client.h"
 #include "../client/terminal.h"
+#include "../common/words.h"
 
 #define HEADER_START "mexec list\t"
 #define VERSION 1
@@ -55,25 +56,82 @@ static char *stored_directory(const struct journal *journal, const char *working
   return (char *)text.data;
 }
 
-static void check_header(const struct journal *journal, const char *path, char *header, const char *directory, bool fresh) {
+const char *journal_resolve(const struct journal *journal, const char *stored, char path[PATH_MAX]) {
+  char joined[PATH_MAX];
+  return join_path(journal->directory, stored, joined) && realpath(joined, path) != NULL ? path : stored;
+}
+
+static uint32_t setting_count(const struct journal *journal) { return (uint32_t)(journal->settings.length / sizeof(struct setting)); }
+
+static void add_setting(struct journal *journal, const char *name, const char *value) {
+  const struct setting setting = {must(strdup(name)), must(strdup(value)), setting_count(journal) + 1};
+  buffer_add(&journal->settings, &setting, sizeof setting);
+}
+
+static void read_setting(struct journal *journal, char *text) {
+  const char *name = strsep(&text, "\t"), *value = strsep(&text, "\n");
+  if (text != NULL) add_setting(journal, name, value);
+}
+
+static int compare_settings(const void *left, const void *right) {
+  const struct setting *one = left, *other = right;
+  const int order = strcmp(one->name, other->name);
+  return order != 0 ? order : (one->position > other->position) - (one->position < other->position);
+}
+
+static void copy_name(char copy[PATH_MAX], const char *name) {
+  snprintf(copy, PATH_MAX, "%s", name);
+  for (char *at = copy; (at = strpbrk(at, "\t\n")) != NULL;) *at = '?';
+}
+
+const struct setting *journal_setting(const struct journal *journal, const char *name, uint32_t position) {
+  const struct setting *all = (const struct setting *)journal->settings.data;
+  char stored[PATH_MAX];
+  copy_name(stored, name);
+  uint32_t after = 0;
+  for (uint32_t end = setting_count(journal); after < end;) {
+    const uint32_t middle = after + (end - after) / 2;
+    if (compare_settings(&all[middle], &(struct setting){.name = stored, .position = position}) <= 0) after = middle + 1;
+    else end = middle;
+  }
+  if (after > 0 && strcmp(all[after - 1].name, stored) == 0) return &all[after - 1];
+  return after < setting_count(journal) && strcmp(all[after].name, stored) == 0 ? &all[after] : NULL;
+}
+
+void journal_format_setting(struct buffer *records, const char *name, const char *value) {
+  char stored[PATH_MAX];
+  copy_name(stored, name);
+  const char *parts[] = {"=\t", stored, "\t", value, "\n"};
+  for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) buffer_add(records, parts[i], strlen(parts[i]));
+}
+
+void journal_add_settings(const struct journal *journal, const struct buffer *records) {
+  if (records->length > 0 && dprintf(fileno(journal->file), "%.*s", (int)records->length, (char *)records->data) < 0) fail("write the journal in", journal->directory);
+}
+
+void journal_forget_settings(struct journal *journal) {
+  struct setting *all = (struct setting *)journal->settings.data;
+  for (uint32_t i = 0; i < setting_count(journal); i++) {
+    free(all[i].name);
+    free(all[i].value);
+  }
+  free(all);
+  journal->settings = (struct buffer){0};
+}
+
+/* Returns the working directory in the header. */
+static const char *read_header(const char *path, char *header) {
   char *rest = header;
   const unsigned long version = strncmp(header, HEADER_START, strlen(HEADER_START)) == 0 ? strtoul(header + strlen(HEADER_START), &rest, 10) : 0;
   rest[strcspn(rest, "\n")] = '\0';
   if (version > VERSION) say("%s was written by a newer Provision", path);
   else if (version == 0 || *rest != '\t') say("%s is not the journal of a list\ntry: --output DIR, to use another directory", path);
-  else if (fresh || strcmp(rest + 1, directory) == 0) return;
-  else {
-    char stored[2 * PATH_MAX], resolved[PATH_MAX];
-    if (rest[1] == '/') snprintf(stored, sizeof stored, "%.*s", PATH_MAX, rest + 1);
-    else snprintf(stored, sizeof stored, "%s/%.*s", journal->directory, PATH_MAX, rest + 1);
-    say("the results in %s are from another working directory, %s\ntry: continue there; or use --output DIR for separate results, or --fresh to discard them",
-        journal->directory, realpath(stored, resolved) != NULL ? resolved : stored);
-  }
+  else return rest + 1;
   exit(STATUS_FAILED);
 }
 
 /* Skips a damaged line, whose task then runs again. */
-static void read_result(const char *text, struct tasks *tasks) {
+static void read_result(const char *text, uint32_t position, struct tasks *tasks) {
   struct task_id id;
   char result[16], node[128];
   uint32_t line, milliseconds;
@@ -86,22 +144,27 @@ static void read_result(const char *text, struct tasks *tasks) {
     task->result = each;
     task->value = value;
     task->log_line = line;
+    task->position = position;
     task->milliseconds = milliseconds;
     task_set_node(task, node);
   }
 }
 
 /* Returns the length of the part that stays valid, which excludes a last line that a crash or a full disk has cut off. */
-static off_t read_journal(const struct journal *journal, const char *path, const char *directory, bool fresh, struct tasks *tasks) {
+static off_t read_journal(struct journal *journal, const char *path, bool fresh, struct tasks *tasks) {
   char *text = NULL;
   size_t size = 0;
   off_t valid = 0;
   for (ssize_t length; (length = getline(&text, &size, journal->file)) > 0; valid += length) {
     const bool is_complete = text[length - 1] == '\n';
-    if (valid == 0) check_header(journal, path, text, directory, fresh);
+    const char *directory = valid == 0 ? read_header(path, text) : NULL;
     if (fresh || !is_complete) break;
-    if (valid > 0) read_result(text, tasks);
+    if (directory != NULL) add_setting(journal, DIRECTORY_SETTING, directory);
+    else if (strncmp(text, "=\t", 2) == 0) read_setting(journal, text + 2);
+    else read_result(text, setting_count(journal), tasks);
   }
+  if (valid == 0) add_setting(journal, DIRECTORY_SETTING, journal->working_directory);
+  qsort(journal->settings.data, setting_count(journal), sizeof(struct setting), compare_settings);
   if (ferror(journal->file)) fail("read", path);
   free(text);
   return valid;
@@ -127,15 +190,14 @@ void journal_open(struct journal *journal, const struct journal_options *options
   if (file < 0) fail("open", path);
   journal->file = must(fdopen(file, "r"));
   if (!options->dry_run) lock(journal, path);
-  char *directory = stored_directory(journal, options->working_directory);
-  const off_t valid = read_journal(journal, path, directory, options->fresh, tasks);
+  journal->working_directory = stored_directory(journal, options->working_directory);
+  const off_t valid = read_journal(journal, path, options->fresh, tasks);
   if (!options->dry_run) {
     if (mkdir(logs, 0777) != 0 && errno != EEXIST) fail("create", logs);
     if (ftruncate(file, valid) != 0) fail("write", path);
     /* The results that --fresh has discarded must not return after a power failure. */
-    if (valid == 0 && (dprintf(file, HEADER_START "%d\t%s\n", VERSION, directory) < 0 || fdatasync(file) != 0)) fail("write", path);
+    if (valid == 0 && (dprintf(file, HEADER_START "%d\t%s\n", VERSION, journal->working_directory) < 0 || fdatasync(file) != 0)) fail("write", path);
   }
-  free(directory);
 }
 
 bool journal_add(const struct journal *journal, const struct task *task) {

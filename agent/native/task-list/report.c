@@ -88,6 +88,7 @@ void report_summary(struct progress *progress, const struct journal *journal, co
   if (dry_run) return;
   if (progress->done_before == tasks->count) report_note(progress, "no task was run; use --fresh to run all of them again");
   else if (totals.done < tasks->count) report_note(progress, "run the list again to continue with the tasks that are not done");
+  if (totals.done > 0 && totals.failed > 0) report_note(progress, "if you change a program or an option first, add --fresh to run all tasks, or --keep-finished");
 }
 
 void report_unfinished(const struct tasks *tasks) {
@@ -130,7 +131,18 @@ static void print_left_out(const struct machines *machines) {
   if (!is_first) putchar(']');
 }
 
-void report_json(const struct journal *journal, const struct tasks *tasks, const struct machines *machines) {
+static void print_changes(const struct buffer *changes) {
+  struct buffer text = {0};
+  for (size_t i = 0; i < changes->length / sizeof(char *); i++) {
+    json_string(&text, ((char **)changes->data)[i]);
+    fputs(i == 0 ? ",\"changed\":[" : ",", stdout);
+    print_open_object(&text);
+  }
+  if (changes->length > 0) putchar(']');
+  free(text.data);
+}
+
+void report_json(const struct journal *journal, const struct tasks *tasks, const struct machines *machines, const struct buffer *changes) {
   const struct totals totals = totals_of(tasks);
   struct buffer object = {0};
   json_number(&object, "done", totals.done);
@@ -138,6 +150,7 @@ void report_json(const struct journal *journal, const struct tasks *tasks, const
   json_number(&object, "left", totals.left);
   print_open_object(&object);
   print_left_out(machines);
+  print_changes(changes);
   fputs(",\"tasks\":[", stdout);
   for (size_t i = 0; i < tasks->count; i++) {
     add_task(&object, journal, &tasks->all[i]);

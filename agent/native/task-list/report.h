@@ -26,6 +26,6 @@ void report_summary(struct progress *progress, const struct journal *journal, co
 
 /* These print to standard output: the commands that are not done, and the state of every task as JSON. */
 void report_unfinished(const struct tasks *tasks);
-void report_json(const struct journal *journal, const struct tasks *tasks, const struct machines *machines);
+void report_json(const struct journal *journal, const struct tasks *tasks, const struct machines *machines, const struct buffer *changes);
 
 #endif

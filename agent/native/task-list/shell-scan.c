@@ -81,7 +81,7 @@ static bool take_reserved(struct scan *scan, struct level *level, const char *wo
 static void take_word(struct scan *scan, struct level *level) {
   struct simple_command *command = &level->command;
   char word[SCAN_WORD_BYTES];
-  const char *start = scan->at, *after_name = start + scan_name_length(start);
+  const char *start = scan->at, *after_name = start + name_length(start);
   const bool is_first = command->count == 0, appends = strncmp(after_name, "+=", 2) == 0;
   const bool is_assignment = is_first && !level->in_pattern && after_name > start && (*after_name == '=' || appends);
   const unsigned substitutions = scan->substitutions;

@@ -38,9 +38,6 @@ void scan_text(struct scan *scan, const char *text);
 /* Stores a construct in `extension` or `ambiguity`, unless that has one already. */
 void scan_note(char note[64], const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Returns the length of the name of a variable or function at the start of a text. */
-size_t scan_name_length(const char *text);
-
 /* The rest is shared by shell-scan.c and shell-words.c. Each function continues at `scan->at`. */
 
 /* Reads commands up to and including the character `end`. */

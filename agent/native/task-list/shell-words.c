@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "../common/wire.h"
+#include "../common/words.h"
 #include "shell-scan.h"
 
 struct word {
@@ -21,12 +22,6 @@ static void append(struct word *word, char character) {
   if (word->text != NULL && word->length < SCAN_WORD_BYTES - 1) word->text[word->length++] = character;
 }
 
-size_t scan_name_length(const char *text) {
-  size_t length = 0;
-  while (isalnum((unsigned char)text[length]) || text[length] == '_') length++;
-  return length;
-}
-
 static void read_until(struct scan *scan, struct word *word, const char *end, bool is_quoted) {
   if (!scan_descend(scan)) return;
   while (*scan->at != '\0' && *scan->at != *end) read_part(scan, word, is_quoted);
@@ -36,7 +31,7 @@ static void read_until(struct scan *scan, struct word *word, const char *end, bo
 
 static void read_name(struct scan *scan, bool is_reported) {
   char name[64];
-  const size_t length = scan_name_length(scan->at);
+  const size_t length = name_length(scan->at);
   snprintf(name, sizeof name, "%.*s", (int)length, scan->at);
   scan->at += length;
   if (is_reported && length > 0 && scan->on_variable != NULL) scan->on_variable(scan, name);
@@ -45,9 +40,9 @@ static void read_name(struct scan *scan, bool is_reported) {
 /* Reads what follows ${. */
 static void read_parameter(struct scan *scan, bool is_quoted) {
   const char *start = scan->at;
-  const bool has_prefix = is_one_of(*start, "#!") && scan_name_length(start + 1) > 0;
+  const bool has_prefix = is_one_of(*start, "#!") && name_length(start + 1) > 0;
   scan->at += has_prefix || is_one_of(*start, "@*#?-$!");
-  const char *operator = scan->at + scan_name_length(scan->at);
+  const char *operator = scan->at + name_length(scan->at);
   const bool has_default = is_one_of(operator[*operator == ':'], "-=?+");
   read_name(scan, !has_default);
   read_until(scan, &(struct word){0}, "}", is_quoted && has_default);
@@ -63,11 +58,11 @@ bool scan_arithmetic(struct scan *scan) {
   for (scan->at += 2; scan->at < end;) {
     const char *at = scan->at;
     /* In a--b, the second sign belongs to the operand. */
-    const bool is_binary = (scan_name_length(at - 1) > 0 || is_one_of(at[-1], ")}")) && scan_name_length(at + 2) > 0;
+    const bool is_binary = (name_length(at - 1) > 0 || is_one_of(at[-1], ")}")) && name_length(at + 2) > 0;
     if (at[0] == at[1] && (*at == '*' || (is_one_of(*at, "+-") && !is_binary && !isdigit((unsigned char)at[2]))))
       scan_note(scan->extension, "%.2s in arithmetic", at);
     if (is_one_of(*at, "#,")) scan_note(scan->extension, "%c in arithmetic", *at);
-    if (scan_name_length(at) > 0) read_name(scan, true);
+    if (name_length(at) > 0) read_name(scan, true);
     else read_part(scan, &(struct word){0}, true);
   }
   scan_accept(scan, ")");

@@ -11,7 +11,7 @@
 #include "../client/architecture.h"
 #include "../client/signals.h"
 #include "../client/terminal.h"
-#include "dispatch.h"
+#include "stale.h"
 
 static void find_working_directory(const struct run_options *job, char path[PATH_MAX]) {
   const char *directory = job->directory != NULL ? job->directory : ".";
@@ -60,7 +60,7 @@ static void count_earlier_results(struct dispatch *dispatch) {
 
 static void print_results(struct dispatch *dispatch) {
   const struct list_options *list = dispatch->list;
-  if (list->json) report_json(&dispatch->journal, &dispatch->tasks, &dispatch->capacity.machines);
+  if (list->json) report_json(&dispatch->journal, &dispatch->tasks, &dispatch->capacity.machines, &dispatch->changes);
   else if (list->dry_run) report_unfinished(&dispatch->tasks);
   if ((fflush(stdout) != 0 || ferror(stdout)) && errno != EPIPE) {
     report_note(&dispatch->progress, "cannot write standard output: %s", strerror(errno));
@@ -87,6 +87,10 @@ int task_list_main(const struct list_options *list, const struct run_options *jo
   const struct journal_options journal = {.list = list->path, .output = job->output, .working_directory = dispatch.working_directory, .fresh = list->fresh, .dry_run = !runs};
   journal_open(&dispatch.journal, &journal, &dispatch.tasks);
   count_earlier_results(&dispatch);
+  if (!stale_check(&dispatch, !runs) && runs) {
+    if (list->json) report_json(&dispatch.journal, &dispatch.tasks, &dispatch.capacity.machines, &dispatch.changes);
+    return STATUS_FAILED;
+  }
   if (runs) dispatch_tasks(&dispatch);
   print_results(&dispatch);
   if (dispatch.stopped_by != 0) signals_die_by(dispatch.stopped_by);

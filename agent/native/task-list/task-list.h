@@ -15,7 +15,8 @@ struct list_options {
   const char *shell;  /* NULL: that of the first line, or /bin/sh */
   int64_t timeout_ms; /* 0: no limit */
   unsigned jobs; /* 0: as many as the machines have cores */
-  bool fresh, dry_run, json;
+  char **variables; /* the arguments of --env, NULL-terminated */
+  bool fresh, keep_finished, dry_run, json;
 };
 
 /* Returns the exit status. Does not return if a signal has stopped the list. `job` holds the options for every task. */

@@ -88,10 +88,13 @@ static void check_task(struct list_check *list, struct task *task) {
   }
 }
 
-/* This is FNV-1a with 128 bits. */
+unsigned __int128 hash_more(unsigned __int128 hash, const void *bytes, size_t length) {
+  for (size_t i = 0; i < length; i++) hash = (hash ^ ((const uint8_t *)bytes)[i]) * ((unsigned __int128)1 << 88 | 0x13b);
+  return hash;
+}
+
 static struct task_id id_of(const char *command) {
-  unsigned __int128 hash = (unsigned __int128)0x6c62272e07bb0142 << 64 | 0x62b821756295c58d;
-  for (const char *at = command; *at != '\0'; at++) hash = (hash ^ (uint8_t)*at) * ((unsigned __int128)1 << 88 | 0x13b);
+  const unsigned __int128 hash = hash_more(HASH_START, command, strlen(command));
   return (struct task_id){.high = (uint64_t)(hash >> 64), .low = (uint64_t)hash};
 }
 

@@ -26,6 +26,7 @@ struct task {
   uint32_t line;
   uint32_t log_line; /* the line number in the name of the log; 0 if the task has no known log */
   uint32_t milliseconds;
+  uint32_t position; /* the number of settings before its result in the journal */
   uint8_t result;    /* enum task_result */
   uint8_t value;     /* the exit status or the signal */
   uint8_t losses, refusals; /* counted within this run */
@@ -48,6 +49,10 @@ struct tasks tasks_read(const char *path, const char *shell_option, struct list_
 
 /* Returns NULL if the list has no such task. */
 struct task *tasks_find(const struct tasks *tasks, struct task_id id);
+
+/* Continues a hash, which is FNV-1a with 128 bits. */
+#define HASH_START ((unsigned __int128)0x6c62272e07bb0142 << 64 | 0x62b821756295c58d)
+unsigned __int128 hash_more(unsigned __int128 hash, const void *bytes, size_t length);
 
 /* Returns a hash of all commands that does not depend on their order. */
 uint64_t tasks_hash(const struct tasks *tasks);

@@ -8,6 +8,7 @@ export type ListReport = {
   failed: number;
   left: number;
   leftOut?: string[];
+  changed?: string[];
   tasks: {
     line: number;
     command: string;

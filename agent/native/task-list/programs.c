@@ -1,0 +1,325 @@
+#define _GNU_SOURCE
+#include "programs.h"
+
+#include <ctype.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <search.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "../client/environment.h"
+#include "../client/ties.h"
+
+/* Each line can name other data files, and looking one up can take an NFS request. */
+#define MAX_GUESSES 4096
+
+static const char interpreters[] = "python* pypy* perl* ruby* R Rscript julia node php* lua* tclsh* octave* gnuplot csh tcsh fish";
+static const char build_tools[] = "make gmake mpmake ninja cmake meson cargo go";
+static const char compilers[] = "cc c++ gcc* g++* clang* gfortran* mpicc mpicxx mpif90 nvcc";
+/* These differ between logins, and do not select the work. */
+static const char incidental_variables[] = "*PATH USER LOGNAME HOST HOSTNAME SHLVL MEXEC_* SLURM_*";
+
+/* The trees hold these, so that a lookup which has found nothing is remembered too. */
+struct lookup {
+  char *key;
+  struct program *program;
+};
+
+static int compare_lookups(const void *left, const void *right) { return strcmp(((const struct lookup *)left)->key, ((const struct lookup *)right)->key); }
+
+static struct lookup *lookup_of(void **tree, const char *key, bool *is_new) {
+  struct lookup *lookup = must(malloc(sizeof *lookup + strlen(key) + 1));
+  *lookup = (struct lookup){.key = strcpy((char *)(lookup + 1), key)};
+  struct lookup *found = *(struct lookup **)must(tsearch(lookup, tree, compare_lookups));
+  if (!(*is_new = found == lookup)) free(lookup);
+  return found;
+}
+
+static struct program *program_named(struct programs *programs, const char *name) {
+  bool is_new;
+  struct lookup *lookup = lookup_of(&programs->by_name, name, &is_new);
+  if (!is_new) return lookup->program;
+  lookup->program = must(calloc(1, sizeof *lookup->program));
+  lookup->program->name = lookup->key;
+  buffer_add(&programs->all, &lookup->program, sizeof lookup->program);
+  return lookup->program;
+}
+
+/* A name below the working directory is relative, so that the directory can be moved. */
+static struct program *program_at(struct programs *programs, const char *path) {
+  const char *directory = programs->script.scope.directories[0];
+  const size_t length = strlen(directory);
+  const bool is_below = strncmp(path, directory, length) == 0 && path[length] == '/';
+  return program_named(programs, is_below ? script_format(&programs->script, ".%s", path + length) : path);
+}
+
+static bool resolve(const struct programs *programs, const char *word, char path[PATH_MAX]) {
+  const struct script_scope *scope = &programs->script.scope;
+  unsigned index = scope->directory_count - 1;
+  while (index > 0 && strstr(scope->directories[index], UNKNOWN_TEXT) != NULL) index--;
+  return word[0] != '\0' && strstr(word, UNKNOWN_TEXT) == NULL && script_resolve(scope->directories[index], word, path);
+}
+
+static void add_use(struct programs *programs, struct program *program) {
+  program->is_ignored |= programs->has_built && program->is_compiled && strchr(program->name, '/') != NULL;
+  programs->has_built |= program->builds;
+  if (programs->caller != NULL) buffer_add(&programs->caller->callees, &program, sizeof program);
+  else buffer_add(&programs->uses, &(struct program_use){programs->task, program}, sizeof(struct program_use));
+}
+
+static void set_value(struct program *program, unsigned __int128 hash) {
+  snprintf(program->value, sizeof program->value, "%016" PRIx64 "%016" PRIx64, (uint64_t)(hash >> 64), (uint64_t)hash);
+}
+
+/* Many tasks can each have a link to one large program. The size stands for a program that can be run but not read. */
+static void digest_file(struct programs *programs, struct program *program, const char *path, const struct stat *status) {
+  static uint8_t bytes[CHUNK];
+  bool is_new;
+  struct lookup *same = lookup_of(&programs->by_inode, script_format(&programs->script, "%ju %ju", (uintmax_t)status->st_ino, (uintmax_t)status->st_dev), &is_new);
+  if (!is_new) {
+    strcpy(program->value, same->program->value);
+    return;
+  }
+  same->program = program;
+  unsigned __int128 hash = HASH_START ^ (uint64_t)status->st_size;
+  const int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  for (ssize_t length; file >= 0 && (length = read(file, bytes, sizeof bytes)) > 0;) hash = hash_more(hash, bytes, (size_t)length);
+  if (file >= 0) close(file);
+  set_value(program, hash);
+}
+
+/* Notes what a script or a function runs. `text` is NULL for a file. */
+static void read_callees(struct programs *programs, struct program *program, const char *path, const char *text) {
+  struct program *caller = programs->caller;
+  const struct script_scope scope = programs->script.scope;
+  const bool had_built = programs->has_built;
+  programs->caller = program;
+  programs->has_built = false;
+  if (text != NULL) script_read(&programs->script, text);
+  else script_read_file(&programs->script, path, false);
+  program->builds = programs->has_built;
+  programs->has_built = had_built;
+  programs->caller = caller;
+  programs->script.scope = scope;
+}
+
+enum role { AS_PROGRAM, AS_SHELL_SCRIPT, AS_SOURCE };
+
+static void use_file(struct programs *programs, struct program *program, const char *path, enum role role) {
+  char line[FIRST_LINE_BYTES];
+  struct stat status;
+  if (program->value[0] == '\0') {
+    strcpy(program->value, PROGRAM_MISSING);
+    if (stat(path, &status) == 0 && S_ISREG(status.st_mode)) {
+      digest_file(programs, program, path, &status);
+      const bool is_text = script_first_line(path, line);
+      program->is_compiled = !is_text && role == AS_PROGRAM;
+      if (role == AS_SHELL_SCRIPT || (role == AS_PROGRAM && is_text && script_is_for_shell(line))) read_callees(programs, program, path, NULL);
+    }
+  }
+  add_use(programs, program);
+}
+
+static void use_word(struct programs *programs, const char *word, enum role role) {
+  char path[PATH_MAX];
+  if (!resolve(programs, word, path)) return;
+  struct program *program = program_at(programs, path);
+  /* A shell also looks for its file in PATH. */
+  const bool searches = role == AS_SHELL_SCRIPT && strchr(word, '/') == NULL && strspn(program->value, "0123456789abcdef") == 0;
+  if (searches && script_find(&programs->script, word, path)) program = program_at(programs, path);
+  use_file(programs, program, path, role);
+}
+
+/* A program keeps its name if PATH finds it in another directory, unless the line itself has set PATH. */
+static void use_name(struct programs *programs, const char *name) {
+  const char *own_path = script_assigned(&programs->script, "PATH");
+  char directory[PATH_MAX], path[PATH_MAX] = "";
+  struct stat status;
+  bool is_new;
+  struct lookup *lookup = lookup_of(&programs->by_word, own_path == NULL ? name : script_format(&programs->script, "%s %s", name, own_path), &is_new);
+  for (const char *rest = NULL; is_new && script_next_in_path(&programs->script, &rest, directory);) {
+    if (!script_resolve(directory, name, path) || stat(path, &status) != 0 || !S_ISREG(status.st_mode) || access(path, X_OK) != 0) continue;
+    if (is_own_command(name) || (is_system_directory(directory) && standard_kind(name) != PROGRAM_NONE)) break;
+    lookup->program = own_path == NULL ? program_named(programs, name) : program_at(programs, path);
+    lookup->program->is_ignored |= program_at(programs, path)->is_ignored;
+    break;
+  }
+  if (lookup->program != NULL) use_file(programs, lookup->program, path, AS_PROGRAM);
+}
+
+static void use_program(struct programs *programs, const char *word) {
+  const char *body = script_exported_function(&programs->script, word), *name = last_part(word);
+  if (script_defines_function(&programs->script, word)) return;
+  if (body != NULL) {
+    struct program *function = program_named(programs, script_format(&programs->script, "%s()", word));
+    const bool is_new = function->value[0] == '\0';
+    if (is_new) set_value(function, hash_more(HASH_START, body, strlen(body)));
+    if (is_new) read_callees(programs, function, NULL, body);
+    add_use(programs, function);
+  } else if (name == word) use_name(programs, word);
+  else if (!is_listed("/bin/* /usr/bin/*", word) || standard_kind(name) == PROGRAM_NONE) use_word(programs, word, AS_PROGRAM);
+}
+
+/* Returns whether an argument is a program too. A data file can be executable by accident, so its first bytes decide. */
+static bool is_program(struct programs *programs, const char *word, bool is_launched) {
+  char path[PATH_MAX], line[FIRST_LINE_BYTES];
+  struct stat status;
+  bool is_new;
+  if (strchr(word, '/') == NULL) {
+    if (!is_launched || !isalpha((unsigned char)word[0]) || strpbrk(word, "= ") != NULL) return false;
+    if (standard_kind(word) != PROGRAM_NONE || is_listed(interpreters, word)) return true;
+  }
+  if (!resolve(programs, word, path)) return false;
+  if (is_launched && strchr(word, '/') != NULL) return stat(path, &status) == 0 && S_ISREG(status.st_mode) && access(path, X_OK) == 0;
+  if (programs->guesses >= MAX_GUESSES && tfind(&(struct lookup){.key = path}, &programs->by_word, compare_lookups) == NULL) return false;
+  struct lookup *lookup = lookup_of(&programs->by_word, path, &is_new);
+  programs->guesses += is_new;
+  if (!is_new || (strchr(word, '/') == NULL && !script_find(&programs->script, word, path))) return lookup->program != NULL;
+  if (stat(path, &status) != 0 || !S_ISREG(status.st_mode) || access(path, X_OK) != 0) return false;
+  script_first_line(path, line);
+  if (strncmp(line, "#!", 2) == 0 || strncmp(line, "\177ELF", 4) == 0) lookup->program = program_at(programs, path);
+  return lookup->program != NULL;
+}
+
+static void note_output(struct programs *programs, const char *word) {
+  char path[PATH_MAX];
+  if (resolve(programs, word, path)) program_at(programs, path)->is_ignored = true;
+}
+
+static void note_outputs(struct programs *programs, char **words) {
+  const bool copies = is_listed("cp mv ln install rsync", last_part(words[0]));
+  for (char **each = words + 1; *each != NULL; each++) {
+    if (strcmp(each[-1], "-o") == 0 || strcmp(words[0], "tee") == 0 || (copies && each[1] == NULL)) note_output(programs, *each);
+    for (char **source = words + 1; copies && each[1] == NULL && source < each; source++)
+      note_output(programs, script_format(&programs->script, "%s/%s", *each, last_part(*source)));
+  }
+}
+
+static void take_shell(struct programs *programs, char **words, const char *input) {
+  bool has_text = false;
+  for (words++; *words != NULL && strchr("-+", **words) != NULL && **words != '\0'; words++) {
+    has_text |= (*words)[1] != '-' && strchr(*words, 'c') != NULL;
+    if ((*words)[1] != '-' && is_listed("*o *O", *words) && words[1] != NULL) words++;
+  }
+  const struct script_scope scope = programs->script.scope;
+  if (has_text && *words != NULL) script_read(&programs->script, *words);
+  else if (*words != NULL && strcmp(words[-1], "-s") != 0) use_word(programs, *words, AS_SHELL_SCRIPT);
+  else if (input != NULL) use_word(programs, input, AS_SHELL_SCRIPT);
+  programs->script.scope = scope;
+}
+
+/* A file that a line sources is read only once, and therefore sets no variable for the rest of the line. */
+static void take_sourced(struct programs *programs, const char *word) {
+  char path[PATH_MAX];
+  if (!resolve(programs, word, path) || script_is_of_system(path)) return;
+  const bool is_in_script = programs->script.file != NULL && script_find(&programs->script, word, path);
+  use_word(programs, word, is_in_script ? AS_SOURCE : AS_SHELL_SCRIPT);
+  if (is_in_script) script_read_file(&programs->script, path, true);
+}
+
+/* Returns the file that an interpreter runs, or NULL. All arguments after that file, or after code in an option, are data. */
+static const char *source_of(char **words, const char *input) {
+  const char *name = last_part(words[0]);
+  const bool takes_option = is_listed("awk gawk mawk sed", name), is_java = strcmp(name, "java") == 0;
+  if (!takes_option && !is_java && !is_listed(interpreters, name)) return NULL;
+  for (words++; *words != NULL; words++) {
+    const char *word = *words;
+    if (is_java ? is_listed("*.jar *.java", word) && strchr(word, ':') == NULL : strcmp(words[-1], "-f") == 0 && word[0] != '-') return word;
+    if (is_java && word[0] != '-' && words[-1][0] != '-') break;
+    if (takes_option || is_java) continue;
+    if (strncmp(word, "--file=", 7) == 0) return word + 7;
+    const bool is_short = word[0] == '-' && word[1] != '-' && strlen(word) <= 5;
+    if (is_listed("- -r --eval", word) || (is_short && is_listed(name[0] == 'p' && name[1] == 'y' ? "*c *m" : "*e *E", word))) return NULL;
+    if (word[0] != '-' && !is_listed("CMD BATCH", word) && !is_listed("-W -X -I -t -p --threads", words[-1])) return word;
+  }
+  return takes_option || is_java ? NULL : input;
+}
+
+static void take_words(struct programs *programs, char **words, const char *input) {
+  const char *name = last_part(words[0]), *source = source_of(words, input);
+  if (is_listed(". source", words[0])) {
+    if (words[1] != NULL) take_sourced(programs, words[1]);
+    return;
+  }
+  if (is_builtin(words[0])) return;
+  const enum program_kind kind = standard_kind(name);
+  use_program(programs, words[0]);
+  programs->has_built |= is_listed(build_tools, name);
+  if (is_listed(compilers, name)) note_output(programs, "a.out");
+  if (source != NULL) use_word(programs, source, AS_SOURCE);
+  if (kind == PROGRAM_SHELL) take_shell(programs, words, input);
+  if (kind == PROGRAM_SHELL || kind == PROGRAM_PLAIN || source != NULL || programs->script.is_stopped) return;
+  const bool launches = kind == PROGRAM_LAUNCHER || is_runner(name) || (words[1] != NULL && is_listed("conda uv poetry", name) && strcmp(words[1], "run") == 0);
+  for (char **each = words + 1; *each != NULL; each++) {
+    if (**each == '-' || strcmp(each[-1], "-o") == 0 || !is_program(programs, *each, launches)) continue;
+    note_outputs(programs, each);
+    if (!launches) use_program(programs, *each);
+    else {
+      take_words(programs, each, input);
+      return;
+    }
+  }
+}
+
+static void take_command(struct script *script, const struct script_command *command) {
+  struct programs *programs = (struct programs *)script;
+  const char *input = NULL;
+  char **words = command->words;
+  for (const struct redirection *each = command->redirections; each != NULL; each = each->next) {
+    if (each->kind == REDIRECT_OUTPUT) note_output(programs, each->text);
+    if (each->kind == REDIRECT_INPUT) input = each->text;
+  }
+  while (*words != NULL && is_assignment(*words)) words++;
+  if (*words == NULL) return;
+  note_outputs(programs, words);
+  take_words(programs, words, input);
+}
+
+uint32_t variable_digest(char **environment, const char *name) {
+  unsigned __int128 hash = hash_more(HASH_START, name, strlen(name));
+  const char *value = NULL;
+  /* A shell takes the last of several values. */
+  for (char **each = environment; *each != NULL; each++) {
+    const bool is_named = variable_in((char *[]){*each, NULL}, name) != NULL || is_exported_function(*each, name);
+    if (is_named) value = strchr(*each, '=');
+  }
+  if (value != NULL) hash = hash_more(hash, value, strlen(value));
+  return (uint32_t)(hash ^ hash >> 32 ^ hash >> 64 ^ hash >> 96);
+}
+
+static void take_variable(struct script *script, const char *name) {
+  struct programs *programs = (struct programs *)script;
+  if (programs->caller != NULL || isdigit((unsigned char)name[0])) return;
+  struct program *variable = program_named(programs, script_format(script, "$%s", name));
+  if (variable->value[0] == '\0') {
+    variable->is_ignored = is_session_variable(name) || is_temporary_variable(name) || is_listed(incidental_variables, name);
+    snprintf(variable->value, sizeof variable->value, "%08" PRIx32, variable_digest(script->environment, name));
+  }
+  add_use(programs, variable);
+}
+
+void programs_find(struct programs *programs, const struct tasks *tasks, char **environment, const char *directory) {
+  *programs = (struct programs){.script = {.on_command = take_command, .on_variable = take_variable, .environment = environment,
+                                           .scope = {.directories = {directory}, .directory_count = 1}}};
+  for (programs->task = tasks->all; programs->task < tasks->all + tasks->count; programs->task++) {
+    programs->has_built = false;
+    script_read(&programs->script, programs->task->command);
+    script_reset(&programs->script);
+  }
+}
+
+void programs_free(struct programs *programs) {
+  struct program **all = (struct program **)programs->all.data;
+  for (size_t i = 0; i < programs->all.length / sizeof *all; i++) {
+    free(all[i]->callees.data);
+    free(all[i]);
+  }
+  free(all);
+  free(programs->uses.data);
+  tdestroy(programs->by_name, free);
+  tdestroy(programs->by_word, free);
+  tdestroy(programs->by_inode, free);
+}
