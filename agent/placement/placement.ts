@@ -4,11 +4,10 @@ import { askedAtOnce, type Choice, type Chooser, choose, withoutBusyHome } from 
 import { ClusterView } from "./cluster-view.ts";
 import { CommandMemory } from "./command-memory.ts";
 import type { LocalJobsReport, Placed, PlacementDeps, PlaceOptions } from "./deps.ts";
-import { Enrolments } from "./enrolments.ts";
-import { Holds } from "./holds.ts";
 import { InFlight } from "./in-flight.ts";
 import { reportOf } from "./jobs-report.ts";
 import { askOf, Negotiation } from "./negotiation.ts";
+import { type Attempt, type Inquiry, QueueAttempts } from "./queue-attempts.ts";
 import { queueNumber, retryDelayMs, type WaitingJob, WaitingJobs } from "./queue.ts";
 import {
   type JobNeeds,
@@ -20,14 +19,12 @@ import {
   type Turn,
 } from "./request.ts";
 import { type Reply, type Host, type JobAsk, Reservations, type RunningJob } from "./reserve.ts";
-import { reserves, waitsInTurn } from "./waitlist.ts";
 import {
   type Replies,
   lacksGuessedMemory,
   type NodeReply,
   mayPass,
   nowhereText,
-  refusalsOf,
   tooManyCoresText,
   whyTable,
 } from "./why.ts";
@@ -41,8 +38,7 @@ export class Placement {
   readonly inFlight = new InFlight();
   readonly #reservations = new Reservations();
   readonly #memory = new CommandMemory();
-  readonly #enrolments = new Enrolments();
-  readonly #holds = new Holds();
+  readonly #queued: QueueAttempts;
   readonly #view: ClusterView;
   readonly #waiting: WaitingJobs;
   readonly #negotiation: Negotiation;
@@ -55,11 +51,19 @@ export class Placement {
     this.#deps = deps;
     const estimate = this.#reservations.estimate.bind(this.#reservations);
     this.#view = new ClusterView({ ...deps, estimate });
+    this.#queued = new QueueAttempts({
+      ...deps,
+      view: this.#view,
+      waitlist: this.#reservations.waitlist,
+      attempt: (request) => this.#attempt(request),
+      askFullNodes: (request, ids) => this.#askFullNodes(request, ids),
+    });
     this.#waiting = new WaitingJobs(
       deps.sleep,
-      (node, queue) => this.#decline(node, queue),
+      (node, queue) => this.#queued.decline(node, queue),
       (queue) => {
-        for (const node of new Set([deps.own, ...this.#holds.end(queue)])) this.#decline(node, queue);
+        this.#queued.end(queue);
+        this.#offerSlot();
       },
     );
     this.#negotiation = new Negotiation(deps, this.inFlight, this.#reservations, {
@@ -205,7 +209,7 @@ export class Placement {
         ? this.#attemptAtOnce(request, true)
         : offers === undefined
           ? this.#attempt({ ...request, turn })
-          : this.#attemptQueued({ ...request, turn, isUrgent: isNested }, offers));
+          : this.#queued.attempt({ ...request, turn, isUrgent: isNested }, offers));
       if (placed.kind !== "nowhere" || passes === undefined) return placed;
       const isGuess = choice.needs.script !== undefined && lacksGuessedMemory(choice, answers);
       return { kind: "blocked", message: placed.message, isGuess };
@@ -215,77 +219,13 @@ export class Placement {
     return { key, queue, nodes, order, ticket, signal, attempt };
   }
 
-  /**
-   * Tries to place the first job of a queue. It also asks nodes that seem full: those that have offered a slot, and some
-   * that do not have the queue on their waitlist yet.
-   */
-  async #attemptQueued(queued: PlacementRequest & { turn: Turn }, offers: Set<number>): Promise<Attempt> {
-    const { own, nowMs } = this.#deps;
-    const { queue } = queued.turn;
-    const request = { ...queued, holdsOn: this.#holds.of(queue) };
-    const first = await this.#attempt(request);
-    if (first.passes === undefined) return first;
-    const refusals = refusalsOf(first.choice, first.answers);
-    this.#noteRefusals(request, first, ["full"]);
-    const full = refusals.flatMap(({ id, refusal }) => (waitsInTurn(refusal) ? id : []));
-    if (reserves(first.choice.needs)) {
-      const candidates = (): number[] => this.#view.largeEnough(full, first.choice.needs.memoryMiB, nowMs());
-      for (const id of this.#holds.extend(queue, request.turn.waitedMs, candidates))
-        this.#enrolments.forget(queue, id);
-      request.holdsOn = this.#holds.of(queue);
-      const atHome = refusals.find(({ id }) => id === own)?.refusal ?? "full";
-      const isCandidate =
-        refusals.some(({ id }) => id === own) || first.choice.ranked.some(({ home }) => home);
-      if (isCandidate)
-        this.#reservations.waitlist.record(
-          { ...askOf(request, own), from: own, isOwn: true },
-          atHome,
-          nowMs(),
-        );
-    }
-    const offered = [...offers];
-    offers.clear();
-    const unasked = new Set(
-      [...request.holdsOn, ...full].filter((id) => id !== own && !first.answers.has(id)),
-    );
-    const ids = [...offered, ...this.#enrolments.takeDue(queue, unasked, nowMs())];
-    if (ids.length === 0) return first;
-    const { placed, choice, answers } = await this.#askFullNodes(request, ids);
-    this.#noteRefusals(request, { choice, answers }, ["full", "memory"]);
-    for (const id of ids.filter((each) => !answers.has(each))) {
-      // The next job of the queue gets what this one did not need.
-      if (placed !== undefined && offered.includes(id)) offers.add(id);
-      else if (offered.includes(id)) this.#decline(id, queue);
-      else if (placed !== undefined) this.#enrolments.forget(queue, id);
-    }
-    if (placed?.kind !== "node") return first;
-    this.#enrolments.forget(queue, placed.member);
-    return { placed, choice, answers, passes: undefined };
-  }
-
-  async #askFullNodes(
-    request: PlacementRequest,
-    ids: readonly number[],
-  ): Promise<{ placed: Placed | undefined; choice: Choice; answers: Replies }> {
+  async #askFullNodes(request: PlacementRequest, ids: readonly number[]): Promise<Inquiry> {
     const { own, member, nowMs } = this.#deps;
     const nodes = ids.flatMap((id) => (id === own ? [] : (member(id)?.name ?? [])));
     const chooser = { ...this.#chooser(request), knownRefusal: () => undefined, asksFullNodes: true };
     const choice = choose(request, this.#view.all(nowMs(), nodes), chooser);
     const answers = new Map<number, NodeReply>();
     return { placed: await this.#negotiation.carryOut(request, choice, answers), choice, answers };
-  }
-
-  /** Remembers the refusals other than those that gossip has `shown`, and gives up the nodes that can no longer run the job. */
-  #noteRefusals(
-    { turn }: { turn: Turn },
-    { choice, answers }: Pick<Attempt, "choice" | "answers">,
-    shown: readonly PlacementRefusal[],
-  ): void {
-    for (const { id, refusal } of refusalsOf(choice, answers)) {
-      if (!waitsInTurn(refusal)) this.#holds.drop(turn.queue, id);
-      else if (answers.has(id) && !shown.includes(refusal))
-        this.#enrolments.refused(turn.queue, id, refusal, this.#deps.nowMs());
-    }
   }
 
   /**
@@ -382,12 +322,8 @@ export class Placement {
 
   #chooser(request: PlacementRequest): Chooser {
     const { own, chance, nowMs } = this.#deps;
-    const { turn, holdsOn } = request;
-    const knownRefusal = (id: number): PlacementRefusal | undefined => {
-      if (id === own) return this.#homeRefusal(request);
-      // Only a job in a queue has `holdsOn`, and only a queue can take the offer that ends a refusal.
-      return turn && holdsOn && this.#enrolments.refusalOf(turn.queue, id, nowMs());
-    };
+    const knownRefusal = (id: number): PlacementRefusal | undefined =>
+      id === own ? this.#homeRefusal(request) : this.#queued.refusalOf(request, id);
     return { home: own, inFlight: this.inFlight, knownRefusal, nowMs: nowMs(), chance };
   }
 
@@ -403,12 +339,6 @@ export class Placement {
     const host = this.#reservations.waitlist.isEmpty ? undefined : this.#host();
     const next = host && this.#reservations.nextOffer(host, this.#deps.nowMs());
     if (next !== undefined) this.#deps.offer(next.from, next.queue);
-  }
-
-  #decline(node: number, queue: number): void {
-    this.#enrolments.forget(queue, node);
-    if (node === this.#deps.own) this.declined(queue, node);
-    else this.#deps.decline(node, queue);
   }
 
   #host(): Host | undefined {
@@ -440,15 +370,3 @@ export class Placement {
 function sizeClassOf({ reservedCores, reservesMemory, memoryMiB, script }: JobNeeds): string {
   return [reservedCores, reservesMemory && Math.ceil(4 * Math.log2(memoryMiB)), script].join();
 }
-
-/** The result of one attempt to place a job. */
-type Attempt = {
-  placed: Placed;
-  choice: Choice;
-  answers: Replies;
-  /**
-   * Why a retry may succeed: nodes refused for temporary reasons, or requests to them failed. Undefined if the job was
-   * placed or can never be placed.
-   */
-  passes: "refusals" | "failures" | undefined;
-};
