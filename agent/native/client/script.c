@@ -170,6 +170,11 @@ static const char *read_document(struct script_reader *reader, const char *delim
 static void take_redirection(struct level *level) {
   struct script_reader *reader = level->reader;
   const char *operator = reader->at;
+  if (operator[1] == '(') {
+    reader->at += 2;
+    script_read_subshell(reader, true);
+    return;
+  }
   const size_t length = strspn(operator, *operator == '<' ? "<" : ">");
   const bool is_text = *operator == '<' && length > 1, is_document = is_text && length == 2, duplicates = operator[length] == '&';
   reader->at += length + (duplicates || operator[length] == (is_document ? '-' : '|'));

@@ -30,7 +30,7 @@ static void take_variable(struct ties *ties, const char *name, const char *value
   } else if (is_temporary_variable(name)) {
     /* Programs keep only private files there, so any directory at that path will do. */
     if (join_path(ties->script.scope.directories[0], value, path)) tie_resolved(ties, TIE_SAME, path);
-  } else if (strcmp(name, "LD_PRELOAD") == 0 && value[0] != '\0' && strchr(value, '/') == NULL) {
+  } else if (strcmp(name, "LD_PRELOAD") == 0 && value[strspn(value, UNKNOWN_TEXT)] != '\0' && strchr(value, '/') == NULL) {
     tie_stay(ties, "the loader finds %s among the libraries of this machine", value);
   } else if ((strchr(value, '/') != NULL || strncmp(value, "..", 2) == 0) && !is_session_variable(name)) {
     if (descriptor_in_path(value) >= 0) tie_stay(ties, "descriptor %d is open only on this machine", descriptor_in_path(value));

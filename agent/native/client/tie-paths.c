@@ -66,6 +66,16 @@ static void tie_shared_file(struct ties *ties, const char *path) {
   tie_resolved(ties, TIE_SHARED, path);
 }
 
+static void tie_directory(struct ties *ties, const char *path) {
+  const bool may_be_compared = ties->in_variable || ties->script.file != NULL;
+  /* The distribution's directories are too large to compare, and programs use them without being told to. */
+  if (may_be_compared && is_of_distribution(path)) tie_add(ties, TIE_SAME, path);
+  else if (!may_be_compared || access(path, W_OK) == 0) tie_resolved(ties, TIE_SHARED, path);
+  else if (!ties->builds_paths) tie_resolved(ties, TIE_TREE, path);
+  /* With a slash, only the names in the directory are compared. The paths that are built from it get their own ties. */
+  else tie_add(ties, TIE_SAME, script_format(&ties->script, "%s/", path));
+}
+
 /* The command may create the path, or it is a pattern that stands for the files of a directory. */
 static void tie_missing(struct ties *ties, const char *path) {
   char parent[PATH_MAX];
@@ -78,18 +88,10 @@ static void tie_missing(struct ties *ties, const char *path) {
     *strrchr(parent, '/') = '\0';
   } while (parent[0] != '\0' && stat(parent, &status) != 0);
   const bool is_pattern = parent[0] != '\0' && strpbrk(path + strlen(parent), "*?[{") != NULL;
-  if (is_link || is_pattern || access(parent[0] == '\0' ? "/" : parent, W_OK) == 0) tie_shared_file(ties, path);
+  const bool may_write = is_link || access(parent[0] == '\0' ? "/" : parent, W_OK) == 0;
+  if (is_pattern && !may_write && ties->script.file != NULL) tie_directory(ties, parent);
+  else if (is_pattern || may_write) tie_shared_file(ties, path);
   else tie_resolved(ties, TIE_SAME, path);
-}
-
-static void tie_directory(struct ties *ties, const char *path) {
-  const bool may_be_compared = ties->in_variable || ties->script.file != NULL;
-  /* The distribution's directories are too large to compare, and programs use them without being told to. */
-  if (may_be_compared && is_of_distribution(path)) tie_add(ties, TIE_SAME, path);
-  else if (!may_be_compared || access(path, W_OK) == 0) tie_resolved(ties, TIE_SHARED, path);
-  else if (!ties->builds_paths) tie_resolved(ties, TIE_TREE, path);
-  /* With a slash, only the names in the directory are compared. The paths that are built from it get their own ties. */
-  else tie_add(ties, TIE_SAME, script_format(&ties->script, "%s/", path));
 }
 
 static void tie_absolute_path(struct ties *ties, char *path) {

@@ -20,7 +20,7 @@ static const char interpreters[] = "python* pypy* perl* ruby* R Rscript julia no
 static const char build_tools[] = "make gmake mpmake ninja cmake meson cargo go";
 static const char compilers[] = "cc c++ gcc* g++* clang* gfortran* mpicc mpicxx mpif90 nvcc";
 /* These differ between logins, and do not select the work. */
-static const char incidental_variables[] = "*PATH USER LOGNAME HOST HOSTNAME SHLVL MEXEC_* SLURM_*";
+static const char incidental_variables[] = "*PATH USER LOGNAME HOST HOSTNAME SHLVL OMP_NUM_THREADS MEXEC_* SLURM_*";
 
 /* The trees hold these, so that a lookup which has found nothing is remembered too. */
 struct lookup {
