@@ -24,7 +24,7 @@ export type SamplerDeps = {
 /** The load of services is measured on system.slice. The agent and Slurm are subtracted because they run batch jobs. */
 const systemGroups = {
   serving: "system.slice",
-  batch: ["provision-agent.service", "slurmd.service", "slurmstepd.scope"].map(
+  batch: ["provision-agent.service", "provision-jobs.service", "slurmd.service", "slurmstepd.scope"].map(
     (unit) => `system.slice/${unit}`,
   ),
 };

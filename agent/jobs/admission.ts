@@ -44,13 +44,10 @@ export class Admission {
     return this.#enclosing(connection).includes("job");
   }
 
-  /** An orphan has lost its ancestors, but is still in the session of a detached job. */
   #enclosing({ caller }: LocalConnection): ("job" | "build")[] {
     if (hostedGroupOf(caller.pid) !== undefined) return ["job"];
     const process = readProcess(caller.pid);
     const lineage = process === undefined ? [] : [process, ...ancestorsOf(process)];
-    return lineage
-      .flatMap(({ pid, session }) => [pid, session])
-      .flatMap((pid) => this.#deps.workOf(pid) ?? []);
+    return lineage.flatMap(({ pid }) => this.#deps.workOf(pid) ?? []);
   }
 }

@@ -4,16 +4,18 @@ import type { LocalConnection } from "../local/native.ts";
 import { refuse } from "../local/server.ts";
 import type { PlacementRequest } from "../placement/request.ts";
 import { isForJob } from "./host.ts";
+import type { JobAccount } from "./job-account.ts";
 import { answerQuestion, forecastOf } from "./question.ts";
 import type { RunRequest } from "./run-request.ts";
-import type { JobListener, JobPort, Place } from "./sending.ts";
+import type { JobListener, JobPort } from "./job-port.ts";
+import type { Place } from "./sending.ts";
 
 /** `signal` aborts when the connection closes. */
 export type Asker = { connection: LocalConnection; signal: AbortSignal };
 
 export type FollowedJob = {
   node: string;
-  detached: boolean;
+  account: JobAccount;
   /** Resolves with undefined after it has reported the job as lost. */
   start: (listener: JobListener) => Promise<JobPort | undefined>;
   /** Whether the job is placed again after this error. */
@@ -23,6 +25,7 @@ export type FollowedJob = {
 /** Starts a job and connects it to the client. Resolves when it has started; frames pass by themselves from then on. */
 export async function followJob({ connection, signal }: Asker, job: FollowedJob): Promise<"done" | "again"> {
   const { promise, resolve } = Promise.withResolvers<"done" | "again">();
+  const { detached } = job.account.options;
   const running: { port?: JobPort | undefined } = {};
   const early: [number, Buffer][] = [];
   connection.onFrame = (type, payload) => {
@@ -31,10 +34,10 @@ export async function followJob({ connection, signal }: Asker, job: FollowedJob)
     else running.port.send(type, payload);
   };
   signal.addEventListener("abort", () => {
-    if (!job.detached) running.port?.kill();
+    if (detached !== true) running.port?.kill();
     resolve("done");
   });
-  running.port = await job.start({
+  running.port = await job.account.follow(job.node, job.start, {
     frame: (type, payload) => {
       if (type === frame.started) resolve("done");
       connection.send(type, payload);
@@ -50,7 +53,7 @@ export async function followJob({ connection, signal }: Asker, job: FollowedJob)
       resolve("done");
     },
   });
-  if (signal.aborted && !job.detached) running.port?.kill();
+  if (signal.aborted && detached !== true) running.port?.kill();
   for (const [type, payload] of early) running.port?.send(type, payload);
   return await promise;
 }

@@ -3,6 +3,7 @@ import { type Filter, neededByPipes } from "./pipelines.ts";
 import {
   allPids,
   ancestorsOf,
+  firstChildOf,
   hostedGroupOf,
   isAlive,
   namesDescriptors,
@@ -76,7 +77,7 @@ export class DeadlockGuard {
   async #searchFilters(): Promise<void> {
     this.#isSearching = true;
     const jobs = this.#jobs();
-    const jobPids = new Set(jobs.map(({ origin }) => origin.process?.pid));
+    const jobPids = new Set(jobs.flatMap(({ origin }) => [origin.pid, firstChildOf(origin.pid)]));
     const sessions = new Set(jobs.map((job) => this.#relations.get(job)?.session));
     const pids = allPids().filter((pid) => !jobPids.has(pid));
     const filters: Filter[] = [];
@@ -144,26 +145,37 @@ function relationsOf(
   if (process === undefined || process.start !== known?.start) return undefined;
   const ancestors = ancestorsOf(process);
   return {
-    ...(job.origin.detached ? { reads: [], writes: [] } : pipesOf(process.pid)),
+    ...(job.origin.detached ? { reads: [], writes: [] } : pipesOfJob(process.pid)),
     ancestors: ancestors.map(({ pid }) => pid),
     session: process.session,
     parent: parentOf(job, [process, ...ancestors], atHome),
   };
 }
 
-/** Uses only what the kernel knows, because a job may clear its environment. `lineage` begins with the job's own process, which a shell may have replaced with mexec. */
+/** At home, mexec closes its pipes once its child has them. */
+function pipesOfJob(pid: number): PipeEnds {
+  const own = pipesOf(pid);
+  const child = firstChildOf(pid);
+  return child === undefined ? own : pipesOf(child);
+}
+
+/** Uses only what the kernel knows, because a job may clear its environment. `lineage` begins with the job's own process. */
 function parentOf(
   job: SubmittedJob,
   lineage: readonly Process[],
   atHome: ReadonlyMap<number | undefined, SubmittedJob>,
 ): Parent | undefined {
-  // An orphan has lost its ancestors, but is still in the session of a detached job.
-  for (const pid of [...lineage.map((each) => each.pid), ...lineage.map(({ session }) => session)]) {
+  for (const { pid } of lineage) {
     const key = atHome.get(pid);
     if (key?.origin.process !== undefined && key.origin.number < job.origin.number)
       return { key, top: key.origin.process };
   }
-  const group = hostedGroupOf(lineage[0]?.pid ?? 0);
-  const top = group && lineage.findLast(({ pid }) => hostedGroupOf(pid) === group);
-  return group && top ? { key: group, top } : undefined;
+  return job.origin.hostedIn ?? (lineage[0] && hostedParentOf(lineage[0]));
+}
+
+/** Returns the job of mexecd in whose control group a process runs. */
+export function hostedParentOf(process: Process): { key: string; top: Process } | undefined {
+  const key = hostedGroupOf(process.pid);
+  const top = key && [process, ...ancestorsOf(process)].findLast(({ pid }) => hostedGroupOf(pid) === key);
+  return key && top ? { key, top } : undefined;
 }

@@ -1,14 +1,17 @@
-import { constants } from "node:os";
 import { foldNames } from "../../common/fold-names.ts";
 import { foldOutputs, OutputCollector } from "../../common/fold-outputs.ts";
 import { decodeExit, frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
+import type { JobEnd } from "../records/ledger.ts";
 import { giveBack, orRefused, placementRequest } from "./client.ts";
 import type { JobHome } from "./home.ts";
+import type { JobAccount } from "./job-account.ts";
+import { signalName } from "./job-end.ts";
 import { localeWarning } from "./locales.ts";
 import type { Placer } from "./placer.ts";
 import { answerQuestion, forecastOf } from "./question.ts";
-import type { JobPort, JobWords, Place } from "./sending.ts";
+import type { JobListener, JobPort } from "./job-port.ts";
+import type { JobWords, Place } from "./sending.ts";
 import type { RunRequest } from "./run-request.ts";
 import type { Selection } from "./selection.ts";
 
@@ -96,7 +99,8 @@ export async function runEverywhere(
     const { promise, resolve } = Promise.withResolvers<Said>();
     // A job at home says that it has started before it is there.
     const running: { port?: JobPort | undefined } = {};
-    running.port = await home.start(where, job, {
+    const start = (listener: JobListener): Promise<JobPort | undefined> => home.start(where, job, listener);
+    running.port = await job.account.follow(name, start, {
       frame: (type, payload) => {
         if (keep(said, type, payload, running.port)) resolve(said);
       },
@@ -125,7 +129,9 @@ export async function runEverywhere(
   for (const [difference, nodes] of Map.groupBy(otherLocales, (each) => each.difference))
     connection.send(frame.note, localeWarning(difference, foldNames(nodes.map(({ node }) => node))));
   connection.send(frame.note, `${errors}${summaryOf(results)}`);
-  connection.send(frame.done, Uint8Array.of(Math.max(0, ...results.map(({ status }) => status))));
+  const status = Math.max(0, ...results.map((each) => each.status));
+  job.account.end(wholeEnd(job.account, status, results));
+  connection.send(frame.done, Uint8Array.of(status));
   connection.hangUp();
 }
 
@@ -137,8 +143,17 @@ function summaryOf(results: readonly Pick<Said, "name" | "failure">[]): string {
     .join("");
 }
 
-function signalName(number: number): string {
-  return Object.entries(constants.signals).find(([, value]) => value === number)?.[0] ?? `signal ${number}`;
+/** A failure on any node is that of the whole job. Its status is the one with which mexec exits. */
+function wholeEnd(
+  { pending, hasStarted }: JobAccount,
+  status: number,
+  results: readonly Pick<Said, "name" | "failure">[],
+): JobEnd {
+  const reason = summaryOf(results).replaceAll("mexec: ", "").trim().replaceAll("\n", "; ");
+  const explained = reason === "" ? {} : { reason };
+  if (!hasStarted) return { outcome: "not-started", status, ...explained };
+  const isOrdinary = pending === undefined || ["exited", "not-started"].includes(pending.outcome);
+  return { ...(isOrdinary ? { outcome: "exited", status } : pending), ...explained };
 }
 
 /** True when it was the last. */

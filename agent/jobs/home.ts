@@ -16,22 +16,16 @@ import {
 } from "./client.ts";
 import { type JobHost, noPlace } from "./host.ts";
 import { localesOf, localeWarning } from "./locales.ts";
+import type { OutOfSight } from "./lost-lines.ts";
 import { MemberRangeError } from "./member-range.ts";
 import type { LazyMigration } from "./migration.ts";
 import type { Placer } from "./placer.ts";
-import { decodeProcessSpec } from "./process-spec.ts";
-import {
-  type JobListener,
-  type JobPort,
-  type JobWords,
-  type Place,
-  sendJob,
-  type StartedPlace,
-} from "./sending.ts";
+import { decodeProcessSpec, type ProcessSpec, withVariable } from "./process-spec.ts";
+import type { JobListener, JobPort } from "./job-port.ts";
+import { type JobWords, type Place, sendJob, type StartedPlace } from "./sending.ts";
 import { scriptName } from "./script-name.ts";
 import { type Selection, selectMembers } from "./selection.ts";
 import { parseRunRequest, type RunRequest } from "./run-request.ts";
-import type { SubmittedJob } from "./submitted-job.ts";
 import type { SubmittedJobs } from "./submitted.ts";
 import { tiesOf } from "./ties.ts";
 
@@ -49,6 +43,8 @@ export type HomeDeps = {
   /** Returns true if other nodes may have this directory too. */
   isShared: (directory: string) => boolean;
   submitted: SubmittedJobs;
+  /** Is called for a detached job whose node has stopped responding. */
+  onOutOfSight?: (job: OutOfSight) => void;
   migration: LazyMigration;
 };
 
@@ -93,8 +89,8 @@ export class JobHome {
       connection.onFrame = () => undefined;
       try {
         const spec = decodeProcessSpec(bytes);
-        const job: JobWords = { owner: connection.caller, spec, bytes };
-        if (!request.recipe && !request.why) request.ticket = this.#ticket(connection, request, job);
+        const job = this.#register(connection, request, spec, bytes);
+        if (job === undefined) return;
         if (request.all) all(request, selection, job);
         else if (request.migratable)
           void answer(
@@ -113,12 +109,16 @@ export class JobHome {
   /** Sends a job to the place that it got. Undefined: the listener has been told that it is lost. */
   async start(place: StartedPlace, job: JobWords, listener: JobListener): Promise<JobPort | undefined> {
     const { host, node } = this.#deps;
-    const { owner, spec, bytes } = job;
+    const { owner, spec, bytes, account } = job;
     if (place.kind === "home")
-      return host.start(owner, spec, bytes, node(), place.place, (type, payload) => {
-        if (type === frame.lost) listener.lost(Buffer.from(payload).toString());
-        else listener.frame(type, payload);
-      });
+      return host.start(
+        { owner, spec, bytes, home: node(), facts: account.facts() },
+        place.place,
+        (type, payload) => {
+          if (type === frame.lost) listener.lost(Buffer.from(payload).toString());
+          else listener.frame(type, payload);
+        },
+      );
     try {
       return await sendJob(this.#deps.peers, place, job, listener);
     } catch (error) {
@@ -128,21 +128,54 @@ export class JobHome {
     }
   }
 
-  #ticket(connection: LocalConnection, { verbose, terminal }: RunRequest, { spec }: JobWords): SubmittedJob {
-    const notify = (line: string): void => connection.send(frame.note, `mexec: ${line}\n`);
-    const { command, detached } = spec;
-    return this.#deps.submitted.create(connection, {
-      command,
-      detached,
-      ...((verbose || terminal) && { notify }),
-    });
+  /** Gives the job its ID and its ticket. Returns undefined if the job needs no placement, after it has answered the client. */
+  #register(
+    connection: LocalConnection,
+    request: RunRequest,
+    spec: ProcessSpec,
+    bytes: Uint8Array,
+  ): JobWords | undefined {
+    const { submitted, onOutOfSight } = this.#deps;
+    const { verbose, terminal, all, migratable, timeoutMs, partOf } = request;
+    const { command, directory, detached, tty, output } = spec;
+    const owner = connection.caller;
+    if (request.recipe || request.why)
+      return { owner, spec, bytes, account: submitted.untrackedAccount(connection, partOf) };
+    const known = request.resumes === true ? submitted.resume(connection) : undefined;
+    if (request.resumes === true && detached && known === undefined) {
+      // The job has been sent to a node, and must not run twice.
+      connection.send(frame.done, Uint8Array.of(0));
+      connection.hangUp();
+      return undefined;
+    }
+    const options = { detached, tty, all, migratable, timeoutMs };
+    request.ticket =
+      known ??
+      submitted.create(connection, {
+        ...options,
+        command,
+        directory,
+        wantsNotices: verbose || terminal,
+        ...(request.task === true && { part: { of: partOf } }),
+      });
+    const { account, role, cancelled } = request.ticket;
+    if (cancelled !== undefined) refuse(connection, cancelled.reason ?? "");
+    // The previous agent has chosen this machine, and was killed before the client learned of it.
+    else if (role === "command") this.#goHome(connection, request, undefined, "");
+    if (cancelled !== undefined || role === "command") return undefined;
+    Object.assign(account.options, options);
+    account.isRetried = request.retries === true;
+    if (output !== undefined) account.onOutOfSight = () => onOutOfSight?.({ id: account.id, owner, output });
+    return { owner, spec, bytes: withVariable(bytes, `MEXEC_JOB=${account.recordId}`), account };
   }
 
   /** Returns undefined after it has refused the request. */
   #select(connection: LocalConnection, request: RunRequest): Selection | undefined {
     const { node, members, allMembers } = this.#deps;
     try {
-      return selectMembers(request, { home: node(), live: members(), all: allMembers() });
+      // An agent that has just restarted does not know yet which members are alive.
+      const live = request.resumes === true && request.detach ? allMembers() : members();
+      return selectMembers(request, { home: node(), live, all: allMembers() });
     } catch (error) {
       if (!(error instanceof MemberRangeError)) throw error;
       refuse(connection, error.message);
@@ -197,7 +230,7 @@ export class JobHome {
       }
       const followed: FollowedJob = {
         node: place.name,
-        detached: job.spec.detached,
+        account: job.account,
         start: (listener) => this.start(place, learning, listener),
         isRetried: (message) => message.includes(noPlace) && tried < placesTried,
       };
@@ -229,9 +262,10 @@ export class JobHome {
     reason: string,
   ): void {
     const { submitted } = this.#deps;
-    if (ticket !== undefined && place?.kind === "home") {
-      submitted.runAtHome(ticket, place.place);
-      connection.send(frame.home, twoTexts(reason, submitted.idOf(ticket)));
+    if (ticket !== undefined) {
+      if (ticket.role === "client")
+        submitted.runAtHome(ticket, place?.kind === "home" ? place.place : undefined);
+      connection.send(frame.home, twoTexts(reason, ticket.account.id));
     } else {
       // mpmake has its own slots for recipe lines at home.
       if (place !== undefined) giveBack(place);

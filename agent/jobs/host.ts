@@ -1,22 +1,25 @@
+import type { JobReport } from "../../common/job-records.ts";
 import type { Member } from "../../common/membership.ts";
-import type { JobRecord } from "./job-record.ts";
-import { type Caller, decodeExit, decodeUsage, frame, FrameError, twoTexts } from "../local/frames.ts";
-import type { Native, NativeJob } from "../local/native.ts";
+import { bootClockMs } from "../gossip/clock.ts";
+import { type Caller, frame, FrameError, twoTexts } from "../local/frames.ts";
+import type { Native } from "../local/native.ts";
 import type { Channel } from "../peers/channel.ts";
-import { type JobHello, parseJobHello } from "./job-hello.ts";
+import type { DetachedDeps, DetachedFacts } from "./detached-job.ts";
+import { type FrameListener, type HostedOptions, HostedProcess } from "./hosted-process.ts";
+import type { HeldPlace, PlaceClaim } from "./held-place.ts";
+import { type JobFacts, type JobHello, parseJobFacts, parseJobHello } from "./job-hello.ts";
+import type { JobRecord } from "./job-record.ts";
 import { decodeProcessSpec, peeksInput, type ProcessSpec } from "./process-spec.ts";
+import { deadlineIn } from "./time-limit.ts";
 
 export type Owner = Omit<Caller, "pid">;
 
-/** The place that was promised to a job; `end` is called once. */
-export type HeldPlace = { usedMiB: number; end: () => void };
-
-export type HostDeps = {
-  /** This node's name. */
-  node: () => string;
+export type HostDeps = DetachedDeps & {
   native: () => Native | undefined;
   /** The place promised to a job that has come from a member; undefined: there is none (any more). */
   claim: (reservation: number, from: number) => HeldPlace | undefined;
+  /** Takes a place for a job that has outlived the previous agent. */
+  hold: (claim: PlaceClaim) => HeldPlace;
   /** Why jobs of this user are not run here; undefined: they are. */
   refusal: (uid: number) => string | undefined;
   onJobStart?: ((uid: number) => void) | undefined;
@@ -26,18 +29,20 @@ export type HostDeps = {
   say: (line: string) => void;
 };
 
-type Running = {
-  record: Omit<JobRecord, "startedAtMs" | "cpuSeconds" | "memoryBytes">;
-  /** The start by `performance.now`, so that the job's age stays right when the clock is set. */
-  startedMs: number;
-  job: NativeJob;
-  place: HeldPlace | undefined;
-  /** Waits for the answer to `askUsage`. */
-  usage: ((used: { cpuSeconds: number; memoryBytes: number }) => void)[];
+/** A job that is to start here. `home` is the name of its home node. */
+type NewJob = {
+  owner: Owner;
+  spec: ProcessSpec;
+  bytes: Uint8Array;
+  home: string;
+  facts: JobFacts | undefined;
 };
 
 /** A job that a member has sent; `over`: it has ended. */
-type Arrived = { hello: JobHello; from: Member; spec: ProcessSpec; bytes: Uint8Array; over: () => void };
+type Arrived = Pick<NewJob, "spec" | "bytes" | "facts"> & { hello: JobHello; from: Member; over: () => void };
+
+/** What a restarted agent knows of a detached job besides its record. A migratable one has no `stream` in mexecd, and does not survive. */
+type Resume = { detached?: DetachedFacts; stream?: number; claim?: PlaceClaim };
 
 /**
  * Error for an unknown or expired reservation; the sender then requests another. Peers of every release match this
@@ -68,7 +73,7 @@ export const jobFrameMost = 1 << 20;
 /** Runs and tracks the jobs on this machine, both local and remote. */
 export class JobHost {
   readonly #deps: HostDeps;
-  readonly #running = new Map<number, Running>();
+  readonly #running = new Set<HostedProcess>();
   /** Each ends a job that somebody else has sent. */
   readonly #guests = new Set<(reason: string) => void>();
   #last = 0;
@@ -81,20 +86,15 @@ export class JobHost {
     return this.#running.size;
   }
 
-  /** Returns the number for the ID of a new job on this machine. */
-  nextNumber(): number {
-    this.#last += 1;
-    return this.#last;
-  }
-
   /** A channel of kind `job`: the process is its first message. */
   take(channel: Channel, bytes: Uint8Array, from: Member): void {
     const hello = parseJobHello(bytes);
-    let job: NativeJob | undefined;
+    let job: HostedProcess | undefined;
+    let facts: JobFacts | undefined;
     let detached = false;
     const end = (reason: string): void => {
       channel.destroy(reason);
-      job?.kill();
+      job?.kill(reason);
     };
     const over = (): void => void this.#guests.delete(end);
     this.#guests.add(end);
@@ -105,11 +105,12 @@ export class JobHost {
         if (isForJob(type)) job.send(type, payload);
         return;
       }
+      if (type === frame.request) facts = parseJobFacts(payload);
       if (type !== frame.process) return;
       try {
         const spec = decodeProcessSpec(payload);
         detached = spec.detached;
-        job = this.#begin(channel, { hello, from, spec, bytes: payload, over });
+        job = this.#begin(channel, { hello, from, spec, bytes: payload, facts, over });
       } catch (error) {
         if (!(error instanceof FrameError)) throw error;
         channel.destroy(error.message);
@@ -128,7 +129,7 @@ export class JobHost {
     for (const end of this.#guests) end(reason);
   }
 
-  #begin(channel: Channel, { hello, from, spec, bytes, over }: Arrived): NativeJob | undefined {
+  #begin(channel: Channel, { hello, from, over, ...job }: Arrived): HostedProcess | undefined {
     const { owner, reservation } = hello;
     const refusal = this.#deps.refusal(owner.uid) ?? groupRefusal(owner);
     if (refusal !== undefined) {
@@ -142,113 +143,107 @@ export class JobHost {
       channel.destroy(noPlace);
       return undefined;
     }
-    return this.start(withAllowedGroups(owner), spec, bytes, from.name, place, (type, payload) => {
-      if (type === frame.lost) {
+    return this.start(
+      { ...job, owner: withAllowedGroups(owner), home: from.name },
+      place,
+      (type, payload) => {
+        if (type === frame.lost) {
+          over();
+          // So the sender knows that the job may be restarted elsewhere.
+          channel.destroy(Buffer.from(payload).toString());
+          return;
+        }
+        channel.send(type, payload);
+        if (type !== frame.exit && type !== frame.error) return;
         over();
-        // So the sender knows that the job may be restarted elsewhere.
-        channel.destroy(Buffer.from(payload).toString());
-        return;
-      }
-      channel.send(type, payload);
-      if (type !== frame.exit && type !== frame.error) return;
-      over();
-      channel.end();
-    });
+        channel.end();
+      },
+    );
   }
 
   /**
    * Starts a process. `listener` gets its frames, `started` first; the last is `exit`, `error` where it came to nothing, or `lost`.
    */
   start(
-    owner: Owner,
-    spec: ProcessSpec,
-    bytes: Uint8Array,
-    home: string,
+    { owner, spec, bytes, home, facts }: NewJob,
     place: HeldPlace | undefined,
-    listener: (type: number, payload: Uint8Array) => void,
-  ): NativeJob | undefined {
-    const { native, userName } = this.#deps;
+    listener: FrameListener,
+  ): HostedProcess | undefined {
     const node = this.#deps.node();
-    const maker = native();
-    if (maker === undefined) {
+    const native = this.#deps.native();
+    if (native === undefined) {
       place?.end();
       listener(frame.error, Buffer.from(`${node} cannot start jobs: mexecd is not running`));
       return undefined;
     }
-    const number = this.nextNumber();
-    const id = `${node}:${number}`;
-    listener(
-      frame.started,
-      Buffer.concat([twoTexts(id, node), Buffer.from(peeksInput(bytes) ? "peek" : "")]),
-    );
-    const job = maker.spawn(owner, bytes, (type, payload) =>
-      this.#onJobFrame(number, type, payload, listener),
-    );
+    const id = facts?.id ?? `${node}:${(this.#last += 1)}`;
     const { uid } = owner;
-    this.#deps.onJobStart?.(uid);
-    this.#running.set(number, {
-      record: {
-        id,
-        node,
-        home,
-        uid,
-        user: userName(uid),
-        command: [...spec.command],
-        state: "running",
-      },
-      startedMs: performance.now(),
-      job,
+    const { command, output = "/dev/null" } = spec;
+    if (!spec.detached)
+      listener(
+        frame.started,
+        Buffer.concat([twoTexts(id, node), Buffer.from(peeksInput(bytes) ? "peek" : "")]),
+      );
+    const job = this.#add({
+      record: { id, home, uid, user: this.#deps.userName(uid), command },
+      startedMs: bootClockMs(),
       place,
-      usage: [],
+      detached: spec.detached
+        ? { facts: { id, owner, output, deadlineMs: deadlineIn(facts?.timeoutMs) }, ticket: facts?.ticket }
+        : undefined,
+      listener,
     });
+    job.attach((onFrame) => native.spawn(owner, bytes, onFrame));
+    this.#deps.onJobStart?.(uid);
     return job;
+  }
+
+  /** Takes over a detached job of the previous agent. Returns false if the record is of another kind of job. */
+  recover({ id, home, uid, user, command, startedAtMs = 0 }: Readonly<JobReport>, resume: unknown): boolean {
+    const { detached, stream, claim } = (resume ?? {}) as Resume;
+    if (detached === undefined) return false;
+    const place = claim && this.#deps.hold(claim);
+    void this.#deps.whenReady().then((native) => {
+      const end = (reason: string): void => job.kill(reason);
+      const job = this.#add({
+        record: { id, home, uid, user, command },
+        startedMs: startedAtMs,
+        place,
+        detached: { facts: detached },
+        listener: (type) => void (type !== frame.started && this.#guests.delete(end)),
+      });
+      this.#guests.add(end);
+      return job.attach((onFrame) => native.adopt(stream, onFrame), "the agent was restarted");
+    });
+    return true;
   }
 
   /** Everything that runs here, with what it has used. */
   async list(): Promise<JobRecord[]> {
     return await Promise.all(
-      [...this.#running].map(async ([number, running]) => {
-        const { promise, resolve } = Promise.withResolvers<{ cpuSeconds: number; memoryBytes: number }>();
-        running.usage.push(resolve);
-        running.job.send(frame.askUsage, Buffer.alloc(0));
-        const used = await promise;
-        if (running.place !== undefined) running.place.usedMiB = used.memoryBytes / 2 ** 20;
-        const startedAtMs = Math.round(this.#deps.nowMs() - (performance.now() - running.startedMs));
-        // mkill finds the machine by the name in the ID, so that must be the current one.
-        const node = this.#deps.node();
-        return { ...running.record, id: `${node}:${number}`, node, startedAtMs, ...used };
+      [...this.#running].map(async (job) => {
+        const { record, startedMs } = job.options;
+        const used = await job.usage();
+        const startedAtMs = Math.round(this.#deps.nowMs() - (bootClockMs() - startedMs));
+        const { id, ...rest } = record;
+        return { id, node: this.#deps.node(), ...rest, state: "running", startedAtMs, ...used };
       }),
     );
   }
 
   /** Sends a signal to a job. Returns why not, or undefined. */
-  signal(number: number, signal: number, uid: number): string | undefined {
-    const running = this.#running.get(number);
-    const id = `${this.#deps.node()}:${number}`;
-    if (running === undefined) return `job ${id} not found`;
-    const { record, job } = running;
+  signal(id: string, signal: number, uid: number): string | undefined {
+    const job = this.#running.values().find(({ options }) => options.record.id === id);
+    if (job === undefined) return `job ${id} not found`;
+    const { record } = job.options;
     if (uid !== 0 && record.uid !== uid) return `job ${id} belongs to another user (${record.user})`;
-    job.send(frame.signal, Uint8Array.of(signal));
+    job.signal(signal);
     return undefined;
   }
 
-  #onJobFrame(
-    number: number,
-    type: number,
-    payload: Buffer,
-    listener: (type: number, payload: Uint8Array) => void,
-  ): void {
-    const running = this.#running.get(number);
-    if (type === frame.usage) {
-      running?.usage.shift()?.(decodeUsage(payload));
-      return;
-    }
-    if (type === frame.exit || type === frame.error || type === frame.lost) {
-      this.#running.delete(number);
-      const used = type === frame.exit ? decodeExit(payload) : { cpuSeconds: 0, memoryBytes: 0 };
-      for (const resolve of running?.usage ?? []) resolve(used);
-      running?.place?.end();
-    }
-    listener(type, payload);
+  #add(options: Omit<HostedOptions, "onEnd">): HostedProcess {
+    const job = new HostedProcess(this.#deps, { ...options, onEnd: () => void this.#running.delete(job) });
+    this.#running.add(job);
+    return job;
   }
 }

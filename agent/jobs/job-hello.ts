@@ -1,3 +1,4 @@
+import { parseJson } from "../../common/parse-json.ts";
 import { FrameError } from "../local/frames.ts";
 
 /** The first word of a channel of kind `job`: u32 reservation, u32 uid, u32 gid, u32 n, n × u32 groups. */
@@ -5,6 +6,19 @@ export type JobHello = {
   reservation: number;
   owner: { uid: number; gid: number; groups: readonly number[] };
 };
+
+/** The JSON that may precede the process, as a message of type `request`. `ticket` hands over the record of a detached job. */
+export type JobFacts = { id: string; timeoutMs?: number | undefined; ticket?: unknown };
+
+/** Returns undefined if the message is invalid. */
+export function parseJobFacts(bytes: Uint8Array): JobFacts | undefined {
+  const { id, timeoutMs, ticket } = Object(parseJson(Buffer.from(bytes).toString())) as Record<
+    string,
+    unknown
+  >;
+  if (typeof id !== "string") return undefined;
+  return { id, timeoutMs: typeof timeoutMs === "number" ? timeoutMs : undefined, ticket };
+}
 
 const headBytes = 16;
 

@@ -1,6 +1,6 @@
 /** A job that runs on a node or waits there, as `mps` lists it. */
 export type JobRecord = {
-  /** `n003:117`: the node, and its number there. A migratable job keeps its ID when it moves: `n003:m4f2a9c`. */
+  /** Its home node has given it (job-ids.ts). A recipe line has the name of its node and a number: `n003:117`. */
   id: string;
   node: string;
   /** The member whose user started it. */
@@ -19,8 +19,6 @@ export type JobRecord = {
   moves?: number;
   /** What keeps it from moving now, or why its last move failed. */
   cannotMove?: string;
+  /** Marks a build or a list for other agents. Users do not see it. */
+  submitsJobs?: boolean;
 };
-
-export function isMigratableId(id: string): boolean {
-  return /^.+:m[0-9a-f]{6}$/.test(id);
-}

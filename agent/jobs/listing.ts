@@ -2,7 +2,7 @@ import { escapeControls } from "../../common/escape-controls.ts";
 import { foldNames } from "../../common/fold-names.ts";
 import type { Member } from "../../common/membership.ts";
 import { parseJson } from "../../common/parse-json.ts";
-import { isMigratableId, type JobRecord } from "./job-record.ts";
+import type { JobRecord } from "./job-record.ts";
 import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { type LocalRequest, refuse } from "../local/server.ts";
@@ -28,18 +28,17 @@ export type ListingDeps = {
   nowMs: () => number;
 };
 
-/** mps and mkill, on the machine whose user asks and on the nodes that are asked. */
+/** Serves mps, on the machine whose user asks and on the nodes that are asked. */
 export class JobListing {
   readonly #deps: ListingDeps;
 
   constructor(deps: ListingDeps) {
     this.#deps = deps;
     deps.peers.handle("jobs", (channel) => void this.#answerJobs(channel));
-    deps.peers.handle("kill", (channel, hello) => this.#answerKill(channel, hello));
   }
 
   async list(connection: LocalConnection, request: LocalRequest): Promise<void> {
-    const { node, members, allMembers, nowMs } = this.#deps;
+    const { members, allMembers, nowMs } = this.#deps;
     const { uid } = connection.caller;
     let asked = members();
     try {
@@ -53,16 +52,8 @@ export class JobListing {
       refuse(connection, error.message);
       return;
     }
-    const silent: string[] = [];
-    const lists = await Promise.all(
-      asked.map(async (member) => {
-        if (member.name === node()) return await this.#here();
-        const answer = recordsOf(await askMember(this.#deps.peers, member, "jobs", {}));
-        if (answer === undefined) silent.push(member.name);
-        return answer ?? [];
-      }),
-    );
-    const jobs = withoutDuplicates(lists.flat()).flatMap((job) => shownTo(uid, request["all"] === true, job));
+    const { jobs: all, silent } = await this.collect(asked);
+    const jobs = all.flatMap((job) => shownTo(uid, request["all"] === true, job));
     connection.send(
       frame.text,
       request["json"] === true
@@ -74,29 +65,18 @@ export class JobListing {
     connection.hangUp();
   }
 
-  async kill(connection: LocalConnection, request: LocalRequest): Promise<void> {
-    const { node, members } = this.#deps;
-    const { uid } = connection.caller;
-    const job = stringOrEmpty(request["job"]);
-    const deps = /^(?<name>.+):(?<number>\d{1,15})$/.exec(job)?.groups;
-    const signal = typeof request["signal"] === "number" ? request["signal"] : 0;
-    const member = members().find(({ name }) => name === deps?.["name"]);
-    const number = Number(deps?.["number"]);
-    let refusal: string | undefined;
-    if (member === undefined && !isMigratableId(job)) refusal = `job ${job} not found on any reachable node`;
-    else if (!Number.isInteger(signal) || signal < 1 || signal > 64)
-      refusal = `invalid signal ${signal}: expected 1 to 64`;
-    else if (member === undefined || isMigratableId(job))
-      refusal = await this.#deps.migration.load().signal(job, signal, uid);
-    else if (member.name === node()) refusal = this.#signal(number, signal, uid);
-    else
-      refusal =
-        (await askMember(this.#deps.peers, member, "kill", { number, signal, uid })) ??
-        `${member.name} did not respond`;
-    const failed = refusal !== undefined && refusal !== "";
-    if (failed) connection.send(frame.note, `mkill: ${escapeControls(refusal ?? "")}\n`);
-    connection.send(frame.done, Uint8Array.of(failed ? 1 : 0));
-    connection.hangUp();
+  /** Returns the jobs on these members, and the names of those that have not responded. */
+  async collect(members: readonly Member[]): Promise<{ jobs: JobRecord[]; silent: string[] }> {
+    const lists = await Promise.all(members.map((member) => this.jobsOf(member)));
+    const silent = members.filter((_, index) => lists[index] === undefined).map(({ name }) => name);
+    return { jobs: withoutDuplicates(lists.flatMap((jobs) => jobs ?? [])), silent };
+  }
+
+  async jobsOf(member: Member): Promise<JobRecord[] | undefined> {
+    const { node, peers } = this.#deps;
+    return member.name === node()
+      ? await this.#here()
+      : recordsOf(await askMember(peers, member, "jobs", {}));
   }
 
   async #here(): Promise<JobRecord[]> {
@@ -105,24 +85,9 @@ export class JobListing {
     return [...hosted.flat(), ...submitted.list()];
   }
 
-  #signal(number: number, signal: number, uid: number): string | undefined {
-    const { host, submitted } = this.#deps;
-    return (submitted.has(number) ? submitted : host).signal(number, signal, uid);
-  }
-
   async #answerJobs(channel: Channel): Promise<void> {
     reply(channel, JSON.stringify(await this.#here()));
   }
-
-  #answerKill(channel: Channel, bytes: Uint8Array): void {
-    const hello = JSON.parse(Buffer.from(bytes).toString()) as Record<string, unknown>;
-    const refusal = this.#signal(Number(hello["number"]), Number(hello["signal"]), Number(hello["uid"]));
-    reply(channel, refusal ?? "");
-  }
-}
-
-function stringOrEmpty(value: unknown): string {
-  return typeof value === "string" ? value : "";
 }
 
 /** A member's answer; undefined where it is none, as of one of another release. */
@@ -145,15 +110,18 @@ function isRecord(value: unknown): value is JobRecord {
   );
 }
 
-/** During a handover both nodes list the job. The target has counted the move. */
+/** During a handover both nodes list the job. The target has counted the move. A job of `--all` runs on several nodes. */
 function withoutDuplicates(jobs: readonly JobRecord[]): JobRecord[] {
   const byId = new Map<string, JobRecord>();
-  for (const job of jobs) if ((job.moves ?? 0) >= (byId.get(job.id)?.moves ?? 0)) byId.set(job.id, job);
+  for (const job of jobs) {
+    const key = job.moves === undefined ? `${job.id} ${job.node}` : job.id;
+    if ((job.moves ?? 0) >= (byId.get(key)?.moves ?? 0)) byId.set(key, job);
+  }
   return [...byId.values()];
 }
 
 /** What a user may see of a job: of others' the program's name, when everybody's are asked for. */
-function shownTo(uid: number, all: boolean, job: JobRecord): JobRecord[] {
+function shownTo(uid: number, all: boolean, { submitsJobs: _submits, ...job }: JobRecord): JobRecord[] {
   if (uid === 0 || job.uid === uid) return all || job.uid === uid ? [job] : [];
   // The reason may name files.
   const { cannotMove: _, ...shown } = job;

@@ -6,10 +6,15 @@ export type ProcessSpec = {
   command: readonly string[];
   tty: boolean;
   detached: boolean;
+  /** Only a detached job has it. */
+  output?: OutputFile;
 };
 
+/** An absolute path with one character for each byte (latin1), because a file's name need not be UTF-8. */
+export type OutputFile = string;
+
 const version = 1;
-const flags = { tty: 1, detached: 32, peekedInput: 64 } as const;
+const flags = { tty: 1, noStreams: 2 + 4 + 8, detached: 32, peekedInput: 64 } as const;
 const limitsMost = 32;
 const controlsMost = 64;
 
@@ -24,6 +29,48 @@ export function decodeProcessSpec(payload: Uint8Array): ProcessSpec {
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
   if (bytes.length > bytesMost)
     throw new FrameError(`process specification too large: ${bytes.length} bytes; the limit is ${bytesMost}`);
+  const offset = countsOffset(bytes);
+  const argumentCount = bytes.readUInt32LE(offset);
+  const variableCount = bytes.readUInt32LE(offset + 4);
+  const strings = new Strings(bytes, offset + 8);
+  const [directory, output] = [strings.next(), strings.next()];
+  if (argumentCount === 0) throw new FrameError("process specification has no command");
+  const command = commandOf(strings, argumentCount);
+  strings.skip(variableCount);
+  if (!strings.done) throw new FrameError("process specification has trailing bytes");
+  const has = (flag: number): boolean => ((bytes[1] ?? 0) & flag) !== 0;
+  const spec = {
+    directory: directory.toString(),
+    command,
+    tty: has(flags.tty),
+    detached: has(flags.detached),
+  };
+  if (output.length === 0) return spec;
+  const name = output.toString("latin1");
+  return { ...spec, output: name.startsWith("/") ? name : `${directory.toString("latin1")}/${name}` };
+}
+
+/** Returns the process with one more entry in its environment. */
+export function withVariable(payload: Uint8Array, entry: string): Buffer {
+  const bytes = Buffer.concat([payload, Buffer.from(`${entry}\0`)]);
+  const offset = countsOffset(bytes) + 4;
+  bytes.writeUInt32LE(bytes.readUInt32LE(offset) + 1, offset);
+  return bytes;
+}
+
+/** Describes a process of the agent's own, which runs in `/` and has no streams. */
+export function encodeProcess(command: readonly Buffer[]): Buffer {
+  const head = Buffer.alloc(40);
+  head.set([version, flags.noStreams]);
+  head.writeUInt32LE(0o077, 4);
+  head.writeUInt32LE(command.length, 32);
+  head.writeUInt32LE(1, 36);
+  const strings = [Buffer.from("/"), Buffer.alloc(0), ...command, Buffer.from("PATH=/usr/bin:/bin")];
+  return Buffer.concat([head, ...strings.flatMap((string) => [string, Buffer.alloc(1)])]);
+}
+
+/** Returns the position of the numbers of arguments and variables, which the strings follow. */
+function countsOffset(bytes: Buffer): number {
   const first = need(bytes, 0, 32);
   if (bytes[0] !== version)
     throw new FrameError(
@@ -46,16 +93,7 @@ export function decodeProcessSpec(payload: Uint8Array): ProcessSpec {
     offset += 28 + controls;
   }
   need(bytes, offset, 8);
-  const argumentCount = bytes.readUInt32LE(offset);
-  const variableCount = bytes.readUInt32LE(offset + 4);
-  const strings = new Strings(bytes, offset + 8);
-  const directory = strings.next();
-  strings.skip(1);
-  if (argumentCount === 0) throw new FrameError("process specification has no command");
-  const command = commandOf(strings, argumentCount);
-  strings.skip(variableCount);
-  if (!strings.done) throw new FrameError("process specification has trailing bytes");
-  return { directory, command, tty, detached: ((bytes[1] ?? 0) & flags.detached) !== 0 };
+  return offset;
 }
 
 /** Returns whether the client has asked to learn when the job has read its first input (agent/native/client/run-peek.c). */
@@ -72,7 +110,7 @@ function commandOf(strings: Strings, count: number): string[] {
       command.push("…");
       break;
     }
-    const word = strings.next();
+    const word = strings.next().toString();
     command.push(word.slice(0, commandLimit));
     length += word.length;
   }
@@ -98,9 +136,9 @@ class Strings {
     return this.#offset === this.#bytes.length;
   }
 
-  next(): string {
+  next(): Buffer {
     const start = this.#offset;
-    return this.#bytes.toString("utf8", start, this.#pass());
+    return this.#bytes.subarray(start, this.#pass());
   }
 
   skip(count: number): void {

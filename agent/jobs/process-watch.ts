@@ -1,8 +1,7 @@
-import type { HeldPlace } from "./host.ts";
-import { isAlive, type Process, usageOf } from "./processes.ts";
+import { isAlive, type Process } from "./processes.ts";
 
-/** `process` is a function because a detached job passes from the client to its child. */
-export type Watched = { process: () => Process; place: HeldPlace };
+/** A process that the agent cannot see counts as one that has exited. */
+export type Watched = { process: Process | undefined; exited: () => void };
 
 /** Intervals between checks, without and with jobs that wait for a slot. */
 const intervalMs = { idle: 250, awaited: 10 };
@@ -10,7 +9,7 @@ const intervalMs = { idle: 250, awaited: 10 };
 /** The least time between two checks for each watched process. It is several times the cost of checking one. */
 const spacingMs = 0.2;
 
-/** Frees the slots of jobs that run at home. They are not the agent's children, so it has to poll them. */
+/** Notices when the clients of jobs exit. They are not the agent's children, so it has to poll them. */
 export class ProcessWatch {
   readonly #watched = new Set<Watched>();
   #timer: NodeJS.Timeout | undefined;
@@ -22,6 +21,10 @@ export class ProcessWatch {
     if (this.#timer === undefined) this.#schedule();
   }
 
+  unwatch(watched: Watched): void {
+    this.#watched.delete(watched);
+  }
+
   /** Sets whether jobs wait for a slot. */
   setAwaited(isAwaited: boolean): void {
     if (isAwaited === this.#isAwaited) return;
@@ -29,19 +32,14 @@ export class ProcessWatch {
     this.#schedule();
   }
 
-  /** Records how much memory each job uses. */
-  measure(): void {
-    for (const { process, place } of this.#watched) place.usedMiB = usageOf(process()).memoryBytes / 2 ** 20;
-  }
-
-  /** Frees the slots of the jobs that have ended. */
+  /** Reports the processes that have exited. */
   check(): void {
     if (performance.now() - this.#checkedAtMs < (this.#watched.size - 1) * spacingMs) return;
     this.#checkedAtMs = performance.now();
     for (const watched of this.#watched) {
-      if (isAlive(watched.process())) continue;
+      if (watched.process !== undefined && isAlive(watched.process)) continue;
       this.#watched.delete(watched);
-      watched.place.end();
+      watched.exited();
     }
   }
 

@@ -54,8 +54,8 @@ export function ancestorsOf(process: Process): Process[] {
   return ancestors;
 }
 
-/** Returns the living processes among `roots` and all their descendants, parents first. */
-export function withDescendants(roots: readonly Process[]): Process[] {
+/** Returns the living processes among `roots` and all their descendants, parents first, without the branches of the PIDs in `except`. */
+export function withDescendants(roots: readonly Process[], except?: ReadonlySet<number>): Process[] {
   const found = new Map<number, Process>();
   for (const { pid, start } of roots) {
     const now = readProcess(pid);
@@ -65,24 +65,17 @@ export function withDescendants(roots: readonly Process[]): Process[] {
     for (const thread of listOrEmpty(`/proc/${pid}/task`)) {
       for (const number of readText(`/proc/${pid}/task/${thread}/children`)?.match(/\d+/g) ?? []) {
         const child = readProcess(Number(number));
-        if (child?.parent === pid) found.set(child.pid, child);
+        if (child?.parent === pid && except?.has(child.pid) !== true) found.set(child.pid, child);
       }
     }
   }
   return [...found.values()];
 }
 
-/**
- * Returns the processes that have lost their parent and are still in the session or process group that `leader` leads. Other members of its
- * group have a parent in their session: they are the other commands of a shell's pipeline.
- */
-export function orphansOf(leader: Process): Process[] {
-  const now = readProcess(leader.pid);
-  if (now?.start !== leader.start || now.group !== now.pid) return [];
-  return allPids()
-    .flatMap((pid) => readProcess(pid) ?? [])
-    .filter(({ group, session }) => session === now.pid || group === now.pid)
-    .filter(({ parent, session }) => readProcess(parent)?.session !== session);
+/** Returns the PID of the command that mexec runs at home, which is its oldest child. */
+export function firstChildOf(pid: number): number | undefined {
+  const child = readText(`/proc/${pid}/task/${pid}/children`)?.match(/\d+/)?.[0];
+  return child === undefined ? undefined : Number(child);
 }
 
 /** Returns what a process and its descendants have used. The memory does not include files. */

@@ -39,6 +39,13 @@ export type RunRequest = {
   task?: boolean;
   /** The name under which a recipe's memory is learned. */
   command?: string;
+  timeoutMs?: number | undefined;
+  /** The ID of the list or build to which the job belongs. */
+  partOf?: string | undefined;
+  /** The client has submitted this job before, to this agent or the previous one. */
+  resumes?: boolean;
+  /** The client submits the job again if its node fails. */
+  retries?: boolean;
   /** Absent if the user has chosen other machines, or for a recipe. */
   ties?: Ties;
   /** The ties of a migratable job whose first node the user has chosen. */
@@ -82,6 +89,8 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { errors: s
   const target = text("target");
   const command = text("command");
   const memoryMiB = number("memoryMiB", memoryMostMiB);
+  const timeoutMs = number("timeoutMs", Number.MAX_SAFE_INTEGER);
+  const partOf = text("partOf");
   const tableWidth = tableWidthOf(request);
   const architecture = parseJobArchitecture(request["architecture"]);
   if (architecture === undefined && request["architecture"] !== undefined)
@@ -93,6 +102,10 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { errors: s
     ...(command === undefined ? {} : { command }),
     ...(memoryMiB === undefined ? {} : { memoryMiB }),
     ...(tableWidth === undefined ? {} : { tableWidth }),
+    ...(timeoutMs !== undefined && { timeoutMs }),
+    ...(partOf !== undefined && { partOf }),
+    ...(flag("resumes") && { resumes: true }),
+    ...(flag("retries") && { retries: true }),
     exclude: text("exclude")?.split(",") ?? [],
     cores: number("cores", coresMost) ?? 1,
     best: flag("best"),

@@ -1,7 +1,10 @@
 import { decodeExit, frame, FrameError } from "../local/frames.ts";
 import type { Peers } from "../peers/channel.ts";
 import type { Explanation } from "../placement/why.ts";
-import type { HeldPlace, Owner } from "./host.ts";
+import type { HeldPlace } from "./held-place.ts";
+import type { Owner } from "./host.ts";
+import type { JobAccount } from "./job-account.ts";
+import type { JobPort, JobListener } from "./job-port.ts";
 import { encodeJobHello } from "./job-hello.ts";
 import type { ProcessSpec } from "./process-spec.ts";
 
@@ -11,16 +14,6 @@ export type Place =
   | { kind: "node"; member: number; name: string; reservation: number; end: () => void; why: Explanation }
   | { kind: "nowhere"; message: string; ahead?: number; why: Explanation };
 
-/** The submitter's handle to a running job, local or remote. */
-export type JobPort = { send: (type: number, payload: Uint8Array) => void; kill: () => void };
-
-/** `frame`: as they come from the job. `lost`: no more comes, and the job is no more. */
-export type JobListener = {
-  frame: (type: number, payload: Uint8Array) => void;
-  /** `node`: where it ran last, if it has moved. */
-  lost: (message: string, node?: string) => void;
-};
-
 export type StartedPlace = Exclude<Place, { kind: "nowhere" }>;
 
 /** What is to run: whose, what the agent knows of it, and all of it. `ended`: hears the most memory that it took elsewhere. */
@@ -28,6 +21,7 @@ export type JobWords = {
   owner: Owner;
   spec: ProcessSpec;
   bytes: Uint8Array;
+  account: JobAccount;
   ended?: (peakMiB: number) => void;
 };
 
@@ -35,7 +29,7 @@ export type JobWords = {
 export async function sendJob(
   peers: Peers,
   place: StartedPlace & { kind: "node" },
-  { owner, bytes, ended: learn }: JobWords,
+  { owner, bytes, account, ended: learn }: JobWords,
   listener: JobListener,
 ): Promise<JobPort> {
   const { uid, gid, groups } = owner;
@@ -57,6 +51,8 @@ export async function sendJob(
     place.end();
     listener.lost(error?.message ?? `${place.name} closed the job without reporting an exit status`);
   };
+  const facts = account.facts();
+  if (facts !== undefined) channel.send(frame.request, Buffer.from(JSON.stringify(facts)));
   channel.send(frame.process, bytes);
   return {
     send: (type, payload) => void channel.send(type, payload),

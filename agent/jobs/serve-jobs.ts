@@ -1,3 +1,4 @@
+import { frame } from "../local/frames.ts";
 import type { LocalServer } from "../local/server.ts";
 import type { Member } from "../../common/membership.ts";
 import type { Peers } from "../peers/channel.ts";
@@ -11,11 +12,16 @@ import type { ExportedDirectory } from "../shared/mount-table.ts";
 import { PathComparison } from "../shared/path-comparison.ts";
 import { SharedDirectories } from "../shared/shared-directories.ts";
 import { Admission } from "./admission.ts";
+import type { DetachedDeps } from "./detached-job.ts";
 import { runEverywhere } from "./everywhere.ts";
 import { JobHome } from "./home.ts";
 import type { Placer } from "./placer.ts";
-import { type HeldPlace, type HostDeps, JobHost } from "./host.ts";
+import type { HeldPlace } from "./held-place.ts";
+import { type HostDeps, JobHost } from "./host.ts";
+import { JobIds } from "./job-ids.ts";
+import { JobKilling } from "./killing.ts";
 import { JobListing } from "./listing.ts";
+import { LostLines } from "./lost-lines.ts";
 import type { LazyMigration, Sharing } from "./migration.ts";
 import { comparePaths, listShared } from "./path-requests.ts";
 import { inSharedDirectory } from "./shared-placement.ts";
@@ -39,6 +45,9 @@ export type ServeJobsDeps = {
   learn: (uid: number, command: string, peakMiB: number) => void;
   /** The place promised to a job that has come from a member; undefined: there is none (any more). */
   claim: (reservation: number, from: number) => HeldPlace | undefined;
+  hold: HostDeps["hold"];
+  /** The number of this boot, from the certificate. */
+  boot: number;
   /** Why jobs of this user are not run here; undefined: they are. */
   refusal: (uid: number) => string | undefined;
   onJobStart?: HostDeps["onJobStart"];
@@ -50,7 +59,7 @@ export type ServeJobsDeps = {
   /** Unix time. */
   nowMs: () => number;
   say: (line: string) => void;
-  migration: (placement: Sharing & { place: Placer }) => LazyMigration;
+  migration: (placement: Sharing & { place: Placer; detached: DetachedDeps }) => LazyMigration;
 };
 
 /** Serves mexec, mps and mkill: handles jobs submitted on this machine and jobs sent here by other nodes. */
@@ -65,16 +74,21 @@ export function serveJobs(deps: ServeJobsDeps): {
   const comparison = new PathComparison({ peers, shared });
   const file = `${local.socket}.records`;
   const ledger = new JobLedger({ file, node, userName: deps.userName, nowMs: bootClockMs, say });
-  ledger.recover(() => false);
+  const ids = new JobIds(`${local.socket}.ids`, deps.boot);
+  const detached: DetachedDeps = { node, ledger, whenReady: () => local.whenReady() };
   const submitted = new SubmittedJobs({
     node,
-    nextNumber: () => host.nextNumber(),
+    nextId: () => ids.next(node()),
+    ledger,
+    hold: deps.hold,
+    shelter: (pid) => local.native?.shelter(pid),
     userName: deps.userName,
     nowMs,
   });
   const place = submitted.tracking(inSharedDirectory(deps.place, { node, shared, comparison, allMembers }));
-  const host: JobHost = new JobHost({
-    node,
+  const host = new JobHost({
+    ...detached,
+    hold: deps.hold,
     native: () => local.native,
     claim: deps.claim,
     refusal: deps.refusal,
@@ -83,13 +97,18 @@ export function serveJobs(deps: ServeJobsDeps): {
     nowMs,
     say,
   });
+  ledger.recover((job, resume) => host.recover(job, resume) || submitted.recover(job, resume));
   const migration = deps.migration({
+    detached,
     place,
     isShared: (path) => shared.isShared(path),
     isSharedWith: (member, path) => shared.isSharedWith(member, path),
     comparison,
   });
+  const search = new RecordSearch({ ...deps, ledger, ledgerNowMs: bootClockMs });
+  const lostLines = new LostLines({ ...detached, search, sleep, isShared: (path) => shared.isShared(path) });
   const home = new JobHome({
+    onOutOfSight: (job) => lostLines.add(job),
     node,
     host,
     peers,
@@ -111,6 +130,7 @@ export function serveJobs(deps: ServeJobsDeps): {
     allMembers,
     nowMs,
   });
+  const killing = new JobKilling({ node, host, submitted, migration, peers, members }, listing);
   peers.handle("job", (channel, hello, from) => host.take(channel, hello, from));
   const admission = new Admission({
     own: deps.own ?? (() => undefined),
@@ -138,10 +158,16 @@ export function serveJobs(deps: ServeJobsDeps): {
   local.handle("compare", (connection, request) =>
     comparePaths(connection, request, { comparison, allMembers }),
   );
-  local.handle("detach", (connection, request) => submitted.detach(connection, request));
+  local.handle("job-id", (connection, { output }) => {
+    const isShared = typeof output === "string" && shared.isShared(output);
+    connection.send(frame.text, `${submitted.promiseId(connection)} ${Number(isShared)}`);
+    connection.send(frame.done, Uint8Array.of(0));
+    connection.hangUp();
+  });
+  local.handle("end", (connection, request) => submitted.report(connection, request));
   local.handle("jobs", (connection, request) => listing.list(connection, request));
-  local.handle("kill", (connection, request) => listing.kill(connection, request));
-  const search = new RecordSearch({ ...deps, ledger, ledgerNowMs: bootClockMs });
+  local.handle("kill", (connection, request) => killing.kill(connection, request));
+  local.handle("kill-mine", (connection, request) => killing.killMine(connection, request));
   local.handle("ended", (connection, request) => listEnded(connection, request, search));
   local.handle("wait", (connection, request) => waitForJobs(connection, request, { search, sleep }));
   peers.handle("migration", (channel, hello, from) => migration.load().take(channel, hello, from));

@@ -1,54 +1,72 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { JobReport } from "../../common/job-records.ts";
+import { bootClockMs } from "../gossip/clock.ts";
 import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { type LocalRequest, refuse } from "../local/server.ts";
-import { DeadlockGuard } from "./deadlocks.ts";
-import type { Placer } from "./placer.ts";
-import type { HeldPlace } from "./host.ts";
+import type { JobLedger } from "../records/ledger.ts";
+import { ClientWatch } from "./client-watch.ts";
+import { DeadlockGuard, hostedParentOf } from "./deadlocks.ts";
+import { killRemainingLater, signalCommand, stoppingSignals } from "./home-signals.ts";
+import type { HeldPlace, PlaceClaim } from "./held-place.ts";
+import { type AccountOptions, JobAccount } from "./job-account.ts";
+import { endOfReport, signalName } from "./job-end.ts";
 import type { JobRecord } from "./job-record.ts";
-import { ProcessWatch } from "./process-watch.ts";
-import {
-  isAlive,
-  orphansOf,
-  type Process,
-  readProcess,
-  signalProcess,
-  usageOf,
-  withDescendants,
-} from "./processes.ts";
+import type { Placer } from "./placer.ts";
+import { isAlive, type Process, readProcess, signalProcess, usageOf } from "./processes.ts";
 import type { Place } from "./sending.ts";
-import { type JobOrigin, SubmittedJob } from "./submitted-job.ts";
+import { type JobOrigin, type Role, SubmittedJob } from "./submitted-job.ts";
 
 export type SubmittedDeps = {
   /** This machine's name. */
   node: () => string;
-  /** Returns a number that no other job on this machine has. */
-  nextNumber: () => number;
+  nextId: () => string;
+  ledger: JobLedger;
+  /** Takes a slot for a job that has outlived the previous agent. */
+  hold: (claim: PlaceClaim) => HeldPlace;
+  /** Moves a process out of the control group of the job that has started it. */
+  shelter: (pid: number) => void;
   userName: (uid: number) => string;
   /** Unix time. */
   nowMs: () => number;
 };
 
+export type Submission = Pick<JobOrigin, "command" | "wantsNotices"> &
+  Pick<AccountOptions, "detached" | "migratable" | "all" | "timeoutMs" | "tty"> & {
+    directory: string;
+    /** It is set for a task or a recipe line. `of` is the ID of its list or build. */
+    part?: { of: string | undefined };
+  };
+
+/** What a restarted agent knows of a job besides its record. `sentTo` is the node to which a detached job was on its way. */
+type Resume = { role?: Role; process?: Process; claim?: PlaceClaim; sentTo?: string };
+
 /** A shorter wait is not worth a message. */
 const noticeMs = 200;
 
-/** SIGHUP, SIGINT, SIGQUIT, SIGKILL and SIGTERM. */
-const stoppingSignals: ReadonlySet<number> = new Set([1, 2, 3, 9, 15]);
-const sigkill = 9;
+/** The waiting jobs of the previous agent get this time to reconnect, and are then placed in their old order. */
+const reconnectMs = 1500;
 
-/** The time that the processes of a stopped job get to clean up after its main process has exited. */
-const graceMs = 1000;
+/** A detached job that has been accepted keeps waiting this long while no node can take it, as during the restart of an agent. */
+const patience = { ms: 60_000, retryMs: 1000 };
+
+/** The most IDs that are kept for clients which have not submitted their job yet. */
+const promisedIds = 10_000;
 
 /** The longest command that a job list shows, in characters. */
 const commandLimit = 2000;
 
-/** Tracks the jobs that were submitted on this machine. It lists and signals those that mexecd does not run: waiting jobs, jobs at home and builds. */
+/** Tracks the jobs that were submitted on this machine. It lists those that mexecd does not run: waiting jobs, jobs at home and builds. */
 export class SubmittedJobs {
   readonly #deps: SubmittedDeps;
-  readonly #jobs = new Map<number, SubmittedJob>();
-  readonly #watch = new ProcessWatch();
+  readonly #jobs = new Map<string, SubmittedJob>();
+  /** By the PID of the client. */
+  readonly #promised = new Map<number, string>();
+  readonly #watch = new ClientWatch();
   readonly #guard = new DeadlockGuard(() =>
     [...this.#jobs.values()].filter(({ waiting, running }) => waiting + running > 0),
   );
+  #count = 0;
   #waiting = 0;
   #lastEndMs = -Infinity;
 
@@ -56,32 +74,106 @@ export class SubmittedJobs {
     this.#deps = deps;
   }
 
-  /** Returns the ticket for a client's placement requests. The job is tracked while it has placements. */
-  create(
-    { caller }: LocalConnection,
-    origin: Pick<JobOrigin, "command" | "detached" | "notify">,
-  ): SubmittedJob {
-    const process = readProcess(caller.pid);
-    return new SubmittedJob({ ...origin, number: this.#deps.nextNumber(), uid: caller.uid, process });
+  /** Returns the ID that the client's job will have. A detached job needs it first, for the name of its output file. */
+  promiseId({ caller }: LocalConnection): string {
+    const id = this.#deps.nextId();
+    const [oldest = 0] = this.#promised.keys();
+    if (this.#promised.size >= promisedIds) this.#promised.delete(oldest);
+    this.#promised.set(caller.pid, id);
+    return id;
   }
 
-  idOf({ origin }: SubmittedJob): string {
-    return `${this.#deps.node()}:${origin.number}`;
+  /** Returns the ticket for a client's placement requests, and opens its record. */
+  create(
+    connection: LocalConnection,
+    { command, directory, wantsNotices, part, ...options }: Submission,
+  ): SubmittedJob {
+    const { ledger, node, nextId, shelter } = this.#deps;
+    const { pid, uid } = connection.caller;
+    const detached = options.detached === true;
+    const id = (detached ? this.#promised.get(pid) : undefined) ?? nextId();
+    this.#promised.delete(pid);
+    const process = readProcess(pid);
+    const whole = part && { part: { whole: this.#wholeOf(part.of, uid) } };
+    const account = new JobAccount({ ...options, ...whole, id, ledger, node });
+    const hostedIn = detached && process !== undefined ? hostedParentOf(process) : undefined;
+    if (hostedIn !== undefined) shelter(pid);
+    const job = this.#add({ uid, pid, command, detached, process, wantsNotices, hostedIn }, account);
+    job.connection = connection;
+    if (part !== undefined) return job;
+    ledger.open({ id, uid, command, directory, detached });
+    if (detached) account.remember({ role: "client", process });
+    this.#watch.add(job);
+    return job;
+  }
+
+  /** Returns the account of a recipe line or a question, which gets no ID. */
+  untrackedAccount({ caller }: LocalConnection, build: string | undefined): JobAccount {
+    const { ledger, node } = this.#deps;
+    return new JobAccount({ id: undefined, ledger, node, part: { whole: this.#wholeOf(build, caller.uid) } });
+  }
+
+  /** Returns the job that the client has submitted on an earlier connection, unless it has ended. */
+  resume(connection: LocalConnection): SubmittedJob | undefined {
+    const job = this.#jobOf(connection);
+    const process = job?.origin.process;
+    if (job === undefined || process === undefined || !isAlive(process)) return undefined;
+    job.connection = connection;
+    job.account.pending = job.cancelled;
+    return job;
+  }
+
+  /** Takes over a job of the previous agent. Returns false if nothing is left of it. */
+  recover(record: Readonly<JobReport>, resume: unknown): boolean {
+    const { ledger, node, hold } = this.#deps;
+    const { role, process, claim, sentTo } = (resume ?? {}) as Resume;
+    const { id, uid, command, detached } = record;
+    if (sentTo !== undefined && record.state === "waiting") ledger.handOver(id, sentTo);
+    if (sentTo !== undefined || role === undefined || process === undefined) return false;
+    const account = new JobAccount({ id, ledger, node, detached });
+    account.remember({ role, process, claim });
+    const job = this.#add({ uid, pid: process.pid, command, detached, process }, account);
+    const wasDead = !isAlive(process);
+    if (wasDead || role === "client")
+      account.pending = { outcome: "lost", reason: `the agent on ${node()} was restarted` };
+    if (role === "build") account.cpuSeconds = record.cpuSeconds;
+    job.role = role;
+    job.isAccepted = true;
+    job.sinceMs = record.startedAtMs ?? record.submittedAtMs;
+    job.submittedAtMs = record.submittedAtMs;
+    job.order = this.#count - Number.MAX_SAFE_INTEGER;
+    job.notBeforeMs = performance.now() + reconnectMs + this.#count;
+    const place = claim && hold(claim);
+    if (place !== undefined) this.#hold(job, { kind: "home", place, why: () => [] });
+    this.#watch.add(job, place, wasDead);
+    return true;
   }
 
   /** Wraps a placer so that it keeps the state of each ticket's job up to date. */
   tracking(place: Placer): Placer {
     return async (request, options) => {
-      // The slot of a job that has just ended must be free for this one.
-      this.#watch.check();
       const job = request.ticket;
+      if (job instanceof SubmittedJob) this.#watch.remove(job);
+      // The slot of a job that has just ended must be free for this one.
+      this.#watch.processes.check();
       if (!(job instanceof SubmittedJob)) return await place(request, options);
-      this.#jobs.set(job.origin.number, job);
+      this.#jobs.set(job.account.id, job);
       job.placements += 1;
       let endWait: (() => void) | undefined;
-      const waits = (line: string): void => void (endWait ??= this.#beginWait(job, line));
+      const waits = (line: string, isGuess: boolean): void =>
+        void (endWait ??= this.#beginWait(job, line, isGuess));
+      const { signal } = options;
       try {
-        const placed = await place(request, { ...options, waits });
+        if (job.notBeforeMs > performance.now())
+          await sleep(job.notBeforeMs - performance.now(), 0, { signal });
+        let placed = await place(request, { ...options, waits });
+        const untilMs = performance.now() + patience.ms;
+        while (placed.kind === "nowhere" && job.isAccepted && performance.now() < untilMs) {
+          await sleep(patience.retryMs, 0, { signal });
+          placed = await place(request, { ...options, waits });
+        }
+        if (placed.kind === "nowhere")
+          job.account.pending ??= { outcome: "not-started", reason: placed.message };
         this.#hold(job, placed);
         return placed;
       } finally {
@@ -91,35 +183,37 @@ export class SubmittedJobs {
     };
   }
 
-  /** Records that the client becomes the job, and frees the slot when that process has ended. */
-  runAtHome(job: SubmittedJob, place: HeldPlace): void {
-    const { process } = job.origin;
-    if (process === undefined) return place.end();
+  /** Records that the client runs the job. The slot is freed when it reports the end, or has exited. */
+  runAtHome(job: SubmittedJob, place: HeldPlace | undefined): void {
     job.role = "command";
-    job.sinceMs = performance.now();
-    this.#watch.watch({ process: () => job.origin.process ?? process, place });
+    job.sinceMs = bootClockMs();
+    job.account.remember({ role: job.role, process: job.origin.process, claim: place?.claim });
+    job.account.start(this.#deps.node());
+    this.#watch.add(job, place);
   }
 
-  /** Serves `detach`, with which a client reports the child that runs its detached job. */
-  detach(connection: LocalConnection, request: LocalRequest): void {
-    const { pid, uid } = connection.caller;
-    const job = this.#jobs.get(Number(String(request["job"]).split(":").at(-1)));
-    const child = Number.isInteger(request["pid"]) ? readProcess(Number(request["pid"])) : undefined;
-    if (job?.role !== "command" || job.origin.uid !== uid || job.origin.process?.pid !== pid)
-      return refuse(connection, "the caller has no such job");
-    // A child that has already exited needs no watching: the job ends with the client.
-    if (child?.parent === pid) job.origin.process = child;
-    connection.send(frame.done, Uint8Array.of(0));
-    connection.hangUp();
-  }
-
-  /** Lists the client as a build, which takes no slot, until the returned function is called. */
-  addBuild(connection: LocalConnection, commandLine: string): () => void {
+  /** Lists the client as a build or a list, which takes no slot, and sends it its ID. A list continues with its job after a restart. */
+  addBuild(connection: LocalConnection, commandLine: string, request: LocalRequest): JobAccount {
     const command = commandLine.slice(0, commandLimit).split(" ");
-    const job = this.create(connection, { command, detached: false });
+    const directory = typeof request["directory"] === "string" ? request["directory"] : "";
+    const known = request["resumes"] === true ? this.resume(connection) : undefined;
+    const job = known ?? this.create(connection, { command, directory });
     job.role = "build";
-    this.#jobs.set(job.origin.number, job);
-    return () => this.#remove(job);
+    job.account.remember({ role: job.role, process: job.origin.process });
+    connection.send(frame.job, job.account.id);
+    return job.account;
+  }
+
+  /** Serves `end`, with which a client reports the end of its job at home, its build or its list, or that its job cannot start. */
+  report(connection: LocalConnection, request: LocalRequest): void {
+    const { job: id } = request;
+    const job = typeof id === "string" ? this.#jobs.get(id) : this.#jobOf(connection);
+    const end = endOfReport(request);
+    connection.hangUp();
+    if (end === undefined || job?.origin.uid !== connection.caller.uid) return;
+    if (job.role === "client" && (job.placements > 0 || end.outcome !== "not-started")) return;
+    job.account.add(end);
+    job.account.end(job.cancelled ?? end);
   }
 
   /** Returns the time since the last job, build or list ended, or 0 while there is one. */
@@ -150,58 +244,119 @@ export class SubmittedJobs {
 
   list(): JobRecord[] {
     const { userName, nowMs } = this.#deps;
-    const node = this.#deps.node();
+    const home = this.#deps.node();
     return [...this.#jobs.values()].flatMap((job) => {
-      const { uid, command, process } = job.origin;
+      const { uid, command, process, detached } = job.origin;
+      const { id, foreignNode, hasStarted, isOver } = job.account;
       const runs = job.role !== "client" && process !== undefined && isAlive(process);
-      if (!runs && job.waiting === 0) return [];
+      const waits = job.waiting > 0 || (detached && job.role === "client" && !hasStarted);
+      if (isOver || (!runs && !waits && foreignNode === undefined)) return [];
       return {
-        id: this.idOf(job),
-        node,
-        home: node,
+        id,
+        node: foreignNode ?? home,
+        home,
         uid,
         user: userName(uid),
         command,
-        state: runs ? "running" : "waiting",
-        startedAtMs: Math.round(nowMs() - (performance.now() - job.sinceMs)),
+        state: waits ? "waiting" : "running",
+        startedAtMs: Math.round(nowMs() - (bootClockMs() - job.sinceMs)),
         ...(runs ? usageOf(process) : { cpuSeconds: 0, memoryBytes: 0 }),
+        ...(job.role === "build" && { submitsJobs: true }),
       };
     });
   }
 
-  has(number: number): boolean {
-    return this.#jobs.has(number);
+  /** Returns true if `signal` can reach the job. A detached migratable job has no connection to its home node. */
+  has(id: string): boolean {
+    const options = this.#jobs.get(id)?.account.options;
+    const hasLeft = options?.detached === true && options.migratable === true;
+    return options !== undefined && !(hasLeft && this.#jobs.get(id)?.account.isOver === true);
   }
 
   /** Sends a signal to a job for the user `sender`. Returns why not, or undefined. */
-  signal(number: number, signal: number, sender: number): string | undefined {
-    const job = this.#jobs.get(number);
-    const process = job?.origin.process;
-    const id = `${this.#deps.node()}:${number}`;
-    if (job === undefined || process === undefined || !isAlive(process)) return `job ${id} not found`;
-    const { uid } = job.origin;
+  signal(id: string, signal: number, sender: number): string | undefined {
+    const job = this.#jobs.get(id);
+    if (job === undefined) return `job ${id} not found`;
+    const { uid, process, detached } = job.origin;
     if (sender !== 0 && sender !== uid)
       return `job ${id} belongs to another user (${this.#deps.userName(uid)})`;
-    // mexec and mpmake pass a signal on themselves.
-    const targets = job.role === "command" ? withDescendants([process, ...orphansOf(process)]) : [process];
-    const [reachedJob] = targets.map((target) => signalProcess(target, signal, uid));
-    if (reachedJob === false && isAlive(process)) return `job ${id} now runs as another user`;
-    if (job.role === "command" && stoppingSignals.has(signal))
-      job.onEnd = () => void setTimeout(killRemaining, graceMs, targets, uid).unref();
+    const stops = stoppingSignals.has(signal);
+    if (job.role === "client" && job.running > 0 && (job.waiting === 0 || !stops)) {
+      job.account.signal(signal);
+      return undefined;
+    }
+    if (process === undefined || !isAlive(process)) return `job ${id} not found`;
+    if (job.role === "command") return this.#signalAtHome(job, process, signal);
+    if (job.role === "client" && stops) return this.#cancel(job, process, signal);
+    if (job.role === "client" && detached) return `job ${id} has not started yet`;
+    // mpmake and a list pass a signal on themselves.
+    return signalProcess(process, signal, uid) ? undefined : `job ${id} now runs as another user`;
+  }
+
+  #signalAtHome(job: SubmittedJob, process: Process, signal: number): string | undefined {
+    const { uid } = job.origin;
+    const others = [...this.#jobs.values()].flatMap(({ origin }) =>
+      origin.detached && origin !== job.origin ? (origin.process ?? []) : [],
+    );
+    this.#watch.measure(job);
+    const reached = signalCommand(process, signal, uid, others);
+    if (reached === undefined) return `job ${job.account.id} now runs as another user`;
+    if (stoppingSignals.has(signal)) job.onEnd = () => killRemainingLater(reached, uid);
     return undefined;
   }
 
-  /** Returns the function that ends the wait. */
-  #beginWait(job: SubmittedJob, line: string): () => void {
-    const notice = (): void => {
-      job.origin.notify?.(`${line} (job ${this.idOf(job)})`);
-      job.origin.notify = undefined;
+  /** The job leaves the queue at once, so that it cannot take the slot of the next job that is stopped. */
+  #cancel(job: SubmittedJob, process: Process, signal: number): undefined {
+    const { connection, origin, account } = job;
+    const reason = `cancelled with ${signalName(signal)}`;
+    if (!account.hasStarted) job.cancelled = account.pending = { outcome: "not-started", signal, reason };
+    // A detached job without a connection is refused when it reconnects.
+    if (!origin.detached) signalProcess(process, signal, origin.uid);
+    else if (connection !== undefined) refuse(connection, reason);
+    connection?.onClose();
+  }
+
+  #add(origin: Omit<JobOrigin, "number">, account: JobAccount): SubmittedJob {
+    this.#count += 1;
+    const job = new SubmittedJob({ ...origin, number: this.#count }, account);
+    if (account.options.part === undefined) this.#jobs.set(account.id, job);
+    account.onOver = () => {
+      this.#watch.remove(job);
+      if (job.placements === 0) this.#remove(job);
     };
-    const timer = job.origin.notify && setTimeout(notice, noticeMs);
+    return job;
+  }
+
+  #jobOf({ caller }: LocalConnection): SubmittedJob | undefined {
+    return [...this.#jobs.values()].findLast(
+      ({ origin, account }) =>
+        origin.pid === caller.pid && origin.uid === caller.uid && !account.isOver && !account.options.part,
+    );
+  }
+
+  #wholeOf(id: string | undefined, uid: number): JobAccount | undefined {
+    const job = this.#jobs.get(id ?? "");
+    return job?.role === "build" && job.origin.uid === uid ? job.account : undefined;
+  }
+
+  /** Returns the function that ends the wait. */
+  #beginWait(job: SubmittedJob, line: string, isGuess: boolean): () => void {
+    const notice = (): void => {
+      // The user cannot know that an estimate makes the job wait, so that is printed even without a terminal.
+      if (job.isNotified || !(isGuess || job.origin.wantsNotices === true)) return;
+      job.isNotified = true;
+      job.connection?.send(frame.note, `mexec: ${line} (job ${job.account.id})\n`);
+    };
+    const timer = setTimeout(notice, noticeMs);
+    if (job.origin.detached) {
+      notice();
+      job.isAccepted = true;
+      job.connection?.send(frame.waiting, "");
+    }
     const count = (change: number): void => {
       job.waiting += change;
       this.#waiting += change;
-      this.#watch.setAwaited(this.#waiting > 0);
+      this.#watch.processes.setAwaited(this.#waiting > 0);
       this.#changed();
     };
     count(1);
@@ -231,21 +386,17 @@ export class SubmittedJobs {
     job.placements -= 1;
     this.#changed();
     if (job.placements > 0) return;
-    this.#remove(job);
-    job.onEnd();
+    if (job.account.isOver || job.account.options.part !== undefined) this.#remove(job);
+    else if (job.role === "client") this.#watch.add(job);
   }
 
-  #remove({ origin }: SubmittedJob): void {
-    this.#jobs.delete(origin.number);
+  #remove(job: SubmittedJob): void {
+    if (!this.#jobs.delete(job.account.id)) return;
     this.#lastEndMs = performance.now();
+    job.onEnd();
   }
 
   #changed(): void {
     if (this.#waiting > 0) this.#guard.changed();
   }
-}
-
-/** On another node, mexecd kills the processes that outlive a job. */
-function killRemaining(processes: readonly Process[], uid: number): void {
-  for (const process of withDescendants(processes)) signalProcess(process, sigkill, uid);
 }

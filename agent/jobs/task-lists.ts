@@ -39,6 +39,7 @@ export function followList(
   const first = capacitiesOf(list, cluster);
   if (first instanceof MemberRangeError) return refuse(connection, first.message);
   const { home } = cluster.known();
+  submitted.addBuild(connection, `mexec --list ${name}`, words);
   let reported = reportOf(first, home);
   connection.send(frame.text, reported);
   const timer = setInterval(() => {
@@ -47,11 +48,7 @@ export function followList(
     if (report !== reported) connection.send(frame.text, report);
     reported = report;
   }, checkMs);
-  const unlist = submitted.addBuild(connection, `mexec --list ${name}`);
-  connection.onClose = () => {
-    clearInterval(timer);
-    unlist();
-  };
+  connection.onClose = () => clearInterval(timer);
 }
 
 /** Returns the total, this machine's name, and NAME=TASKS for each machine. */

@@ -29,6 +29,8 @@ export const frame = {
   note: 26,
   done: 27,
   moved: 28,
+  job: 29,
+  waiting: 30,
   spawn: 128,
   kill: 129,
   hangUp: 130,
@@ -38,6 +40,7 @@ export const frame = {
   hold: 134,
   resume: 135,
   refresh: 136,
+  forget: 137,
   connect: 160,
   disconnect: 161,
   written: 162,
@@ -146,6 +149,21 @@ export function decodeExit(payload: Buffer): Exit {
     cpuSeconds: Number(payload.readBigUInt64LE(10)) / 1e6,
     memoryBytes: Number(payload.readBigUInt64LE(18)) * 1024,
   };
+}
+
+export function encodeExit({ ended, consumed, cpuSeconds, memoryBytes }: Exit): Buffer {
+  const payload = Buffer.alloc(exitBytes);
+  payload.set(ended.by === "signal" ? [1, ended.signal] : [0, ended.status]);
+  for (const [index, value] of [consumed, cpuSeconds * 1e6, memoryBytes / 1024].entries())
+    payload.writeBigUInt64LE(BigInt(Math.round(value)), 2 + 8 * index);
+  return payload;
+}
+
+/** Adds to an exit what mexecd does not know: the CPU time on other nodes, and the greatest measured memory of all processes together. */
+export function withUsage(payload: Buffer, { cpuSeconds = 0, peakBytes = 0 }): Buffer {
+  const exit = decodeExit(payload);
+  const memoryBytes = Math.max(exit.memoryBytes, peakBytes);
+  return encodeExit({ ...exit, cpuSeconds: exit.cpuSeconds + cpuSeconds, memoryBytes });
 }
 
 /** Payload of `usage`: what a running job has used until now. */

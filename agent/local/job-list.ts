@@ -3,7 +3,7 @@ import { ask, isRecord } from "./client.ts";
 
 /** A job of the cluster, as the agent lists it. */
 export type Job = {
-  /** `n003:117`: the node it was started from, and its number there. */
+  /** Such as `n001:tqz4k1-7`. */
   id: string;
   user: string;
   /** Names of nodes: where it runs and where it was started. */

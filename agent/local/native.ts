@@ -1,6 +1,8 @@
 import { spawn, type ChildProcess } from "node:child_process";
-import { writeFileSync } from "node:fs";
-import type { Socket } from "node:net";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { connect, type Socket } from "node:net";
+import { orUndefined } from "../../common/errors.ts";
+import { readText } from "../lib/files.ts";
 import { type Caller, decodeCaller, encodeSpawn, frame, muxHeader, MuxReader } from "./frames.ts";
 
 /** One connection of the local socket. */
@@ -20,6 +22,10 @@ export type NativeJob = {
   send: (type: number, payload: Uint8Array) => void;
   /** Every process of it, at once. */
   kill: () => void;
+  /** Identifies a detached job to the next agent. */
+  stream: number;
+  /** Releases a detached job, which mexecd keeps until its end has been recorded. */
+  forget: () => void;
 };
 
 const connectionBit = 0x80000000;
@@ -42,8 +48,8 @@ export type NativeOptions = {
 type Listener = (type: number, payload: Buffer) => void;
 
 /**
- * Starts mexecd and communicates with it. If it exits unexpectedly, its connections close, its jobs fail, their
- * remaining processes are killed, and `onEnd` is called.
+ * Starts mexecd, or connects to the one that has outlived the previous agent for its detached jobs. If it exits unexpectedly,
+ * its connections close, its jobs fail, and their remaining processes are killed.
  */
 export class Native {
   /** Resolves when mexecd is ready, rejects when it cannot be. */
@@ -51,8 +57,13 @@ export class Native {
   /** Resolves when it has ended, with the reason and the number of jobs that ended with it. */
   readonly ended: Promise<{ reason: string; lostJobs: number }>;
   readonly #options: NativeOptions;
-  readonly #child: ChildProcess;
-  readonly #socket: Socket;
+  readonly #ready = Promise.withResolvers<void>();
+  readonly #ended = Promise.withResolvers<Awaited<Native["ended"]>>();
+  /** The frames of the previous agent's jobs, until they are adopted. */
+  readonly #survivors = new Map<number, [number, Buffer][]>();
+  #child: ChildProcess | undefined;
+  #socket: Socket;
+  #isStopped = false;
   readonly #connections = new Map<number, Connection>();
   readonly #jobs = new Map<number, Listener>();
   #lastJob = 0;
@@ -61,40 +72,11 @@ export class Native {
 
   constructor(options: NativeOptions) {
     this.#options = options;
-    this.#child = spawn(options.program, ["3", options.socket], {
-      argv0: "mexecd",
-      stdio: ["ignore", "inherit", "inherit", "pipe"],
-      env: options.jobCpus === undefined ? {} : { PROVISION_JOB_CPUS: options.jobCpus },
-    });
-    this.#socket = this.#child.stdio[3] as Socket;
-    const ready = Promise.withResolvers<void>();
-    const ended = Promise.withResolvers<Awaited<Native["ended"]>>();
-    this.ready = ready.promise;
-    this.ended = ended.promise;
+    this.ready = this.#ready.promise;
+    this.ended = this.#ended.promise;
     // Callers that do not await this are notified of the exit instead.
-    ready.promise.catch(() => undefined);
-    const end = (reason: string): void => {
-      ready.reject(new Error(reason));
-      ended.resolve({ reason, lostJobs: this.#jobs.size });
-      this.#lose();
-    };
-    this.#child.once("error", (error) => end(`cannot start ${options.program}: ${error.message}`));
-    this.#child.once("exit", (status, signal) => end(`mexecd exited (${signal ?? status})`));
-    const reader = new MuxReader();
-    this.#socket.on("data", (chunk: Buffer) => {
-      try {
-        reader.push(chunk, (type, stream, payload) => {
-          if (type === frame.ready) {
-            this.#groups = payload.toString();
-            ready.resolve();
-          } else this.#take(type, stream, payload);
-        });
-      } catch (error) {
-        options.say(`invalid message from mexecd: ${String(error)}`);
-        this.#child.kill("SIGKILL");
-      }
-    });
-    this.#socket.on("error", () => undefined); // its end is reported by `exit`
+    this.ready.catch(() => undefined);
+    this.#socket = this.#listen(connect(`${options.socket}.daemon`));
   }
 
   /** True while the client of a job is connected. It may still be reading the output of a job that has ended. */
@@ -110,9 +92,44 @@ export class Native {
   /** Like `spawn`, with any of the frames that create a job. */
   create(request: number, description: Uint8Array, listener: Listener): NativeJob {
     const id = this.#nextJob();
-    this.#jobs.set(id, listener);
     this.#send(request, id, description);
+    return this.#follow(id, listener);
+  }
+
+  /** Takes over a detached job of the previous agent. Returns undefined if mexecd does not have it. */
+  adopt(stream: number | undefined, listener: Listener): NativeJob | undefined {
+    const frames = this.#survivors.get(stream ?? 0);
+    if (stream === undefined || frames === undefined) return undefined;
+    this.#survivors.delete(stream);
+    const job = this.#follow(stream, listener);
+    queueMicrotask(() => {
+      for (const [type, payload] of frames) this.#take(type, stream, payload);
+    });
+    return job;
+  }
+
+  /** Kills the jobs of the previous agent that have not been adopted, because nothing could list or stop them. */
+  dropSurvivors(): void {
+    for (const stream of this.#survivors.keys())
+      for (const type of [frame.forget, frame.kill]) this.#send(type, stream, nothing);
+    this.#survivors.clear();
+  }
+
+  /** Moves a process out of its job's control group, so that it outlives that job. The limits of all jobs together still apply. */
+  shelter(pid: number): void {
+    // A process cannot outlive the PID namespace of a migratable job, and must stay in the group that is moved.
+    if (/^NSpid:\s+\d+\s+\d/m.test(readText(`/proc/${pid}/status`) ?? "")) return;
+    orUndefined(() => {
+      mkdirSync(`${this.#groups}/detached`, { recursive: true });
+      writeFileSync(`${this.#groups}/detached/cgroup.procs`, `${pid}`);
+    });
+  }
+
+  #follow(id: number, listener: Listener): NativeJob {
+    this.#jobs.set(id, listener);
     return {
+      stream: id,
+      forget: () => this.#send(frame.forget, id, nothing),
       send: (type, payload) => {
         if (this.#jobs.get(id) === listener) this.#send(type, id, payload);
       },
@@ -122,10 +139,68 @@ export class Native {
     };
   }
 
-  /** Ends it, and with it every job. */
+  /** Ends every job but the detached ones. mexecd exits unless it has any of those. */
   async stop(): Promise<void> {
-    this.#socket.destroy();
+    this.#isStopped = true;
+    if (this.#groups === undefined) this.#socket.destroy();
+    else this.#socket.end();
     await this.ended;
+  }
+
+  #spawn(): void {
+    const { program, socket, jobCpus } = this.#options;
+    this.#child = spawn(program, ["3", socket], {
+      argv0: "mexecd",
+      stdio: ["ignore", "inherit", "inherit", "pipe"],
+      env: jobCpus === undefined ? {} : { PROVISION_JOB_CPUS: jobCpus },
+    });
+    this.#child.once("error", (error) => this.#end(`cannot start ${program}: ${error.message}`));
+    this.#child.once("exit", (status, signal) => this.#end(`mexecd exited (${signal ?? status})`));
+    this.#socket = this.#listen(this.#child.stdio[3] as Socket);
+  }
+
+  #listen(socket: Socket): Socket {
+    const reader = new MuxReader();
+    socket.on("data", (chunk: Buffer) => {
+      try {
+        reader.push(chunk, (type, stream, payload) => this.#receive(type, stream, payload));
+      } catch (error) {
+        this.#options.say(`invalid message from mexecd: ${String(error)}`);
+        this.#child?.kill("SIGKILL");
+        socket.destroy();
+      }
+    });
+    socket.on("error", () => undefined); // `close` follows
+    socket.once("close", () => {
+      if (this.#isStopped) {
+        this.#child?.unref();
+        this.#end("the agent has stopped");
+      }
+      // The exit of a child is reported with its status.
+      if (this.#isStopped || this.#child !== undefined) return;
+      if (this.#groups === undefined) this.#spawn();
+      else this.#end("mexecd exited");
+    });
+    return socket;
+  }
+
+  #receive(type: number, stream: number, payload: Buffer): void {
+    if (type === frame.ready) {
+      this.#groups = payload.toString();
+      this.#lastJob = stream;
+      this.#ready.resolve();
+      return;
+    }
+    if (this.#groups === undefined && !this.#survivors.has(stream)) this.#survivors.set(stream, []);
+    const frames = this.#survivors.get(stream);
+    if (frames === undefined) this.#take(type, stream, payload);
+    else frames.push([type, Buffer.from(payload)]);
+  }
+
+  #end(reason: string): void {
+    this.#ready.reject(new Error(reason));
+    this.#ended.resolve({ reason, lostJobs: this.#jobs.size });
+    this.#lose();
   }
 
   #nextJob(): number {
@@ -136,7 +211,7 @@ export class Native {
 
   /** Everything that is sent in one turn of the loop leaves at once. */
   #send(type: number, stream: number, payload: Uint8Array): void {
-    if (this.#socket.destroyed) return;
+    if (!this.#socket.writable) return;
     if (!this.#corked) {
       this.#corked = true;
       this.#socket.cork();
@@ -175,10 +250,11 @@ export class Native {
 
   #lose(): void {
     // Its jobs have nobody any more that would bury them.
-    if (this.#groups !== undefined) killGroups(this.#groups);
+    if (this.#groups !== undefined && !this.#isStopped) killGroups(this.#groups);
     for (const connection of this.#connections.values()) connection.close();
     this.#connections.clear();
-    const jobs = [...this.#jobs.values()];
+    // The next agent learns what has become of the jobs.
+    const jobs = this.#isStopped ? [] : [...this.#jobs.values()];
     this.#jobs.clear();
     for (const listener of jobs)
       listener(frame.lost, Buffer.from("the job was lost because mexecd exited on its node"));

@@ -23,13 +23,22 @@ const restartMs = 1000;
 const restartMostMs = 60_000;
 
 /** The reply to these requests can show that a job has ended, so the client must then see the job's files. */
-const kindsThatReportJobs = new Set<unknown>(["run", "jobs", "kill", "migrate", "ended", "wait"]);
+const kindsThatReportJobs = new Set<unknown>([
+  "run",
+  "jobs",
+  "kill",
+  "kill-mine",
+  "migrate",
+  "ended",
+  "wait",
+]);
 
 /** Serves the agent's local socket. Each connection carries one request from a program on this machine. */
 export class LocalServer {
   readonly #options: LocalServerOptions;
   readonly #handlers = new Map<string, LocalHandler>();
   #native: Native | undefined;
+  #ready = Promise.withResolvers<Native>();
 
   constructor(options: LocalServerOptions) {
     this.#options = options;
@@ -43,6 +52,13 @@ export class LocalServer {
   /** What makes processes; undefined while it does not run. */
   get native(): Native | undefined {
     return this.#native;
+  }
+
+  /** Resolves when mexecd runs. The jobs of the previous agent must be adopted at that moment. */
+  async whenReady(): Promise<Native> {
+    // The jobs of a mexecd that has exited are notified before `run` is.
+    await Promise.resolve();
+    return await this.#ready.promise;
   }
 
   get socket(): string {
@@ -71,8 +87,11 @@ export class LocalServer {
       try {
         await native.ready;
         this.#native = native;
+        this.#ready.resolve(native);
+        setImmediate(() => native.dropSurvivors());
         failures = 0;
         const { reason, lostJobs } = await native.ended;
+        this.#ready = Promise.withResolvers();
         if (!signal.aborted) say(`${reason}; jobs lost: ${lostJobs}`);
       } catch (error) {
         failures += 1;

@@ -9,8 +9,10 @@ import { LoadSampler } from "../gossip/sample.ts";
 import { GossipServer } from "../gossip/server.ts";
 import { BestSpeed, measuredAgainMs, measureSpeed } from "../gossip/speed.ts";
 import type { Admission } from "../jobs/admission.ts";
+import type { DetachedDeps } from "../jobs/detached-job.ts";
 import type { Placer } from "../jobs/placer.ts";
-import type { HeldPlace, JobHost } from "../jobs/host.ts";
+import type { HeldPlace, PlaceClaim } from "../jobs/held-place.ts";
+import type { JobHost } from "../jobs/host.ts";
 import type { LazyMigration, Migration, Sharing } from "../jobs/migration.ts";
 import type { Place } from "../jobs/sending.ts";
 import { UserNames } from "../jobs/user-names.ts";
@@ -141,6 +143,8 @@ export class ClusterMember {
       askHead: deps.askHead,
       learn: (uid, command, peakMiB) => this.#placement.remember(uid, command, peakMiB),
       claim: (reservation, from) => this.#claim(reservation, from),
+      hold: (claim) => this.#hold(claim),
+      boot: own.boot,
       refusal: (uid) => this.#refusal(uid),
       shared,
       userName: (uid) => users.name(uid),
@@ -220,14 +224,13 @@ export class ClusterMember {
       return isAlone ? { nodeArchitecture: architectureOfMember(first), ...view } : view;
     };
     const { build } = request;
-    const unlist = typeof build === "string" ? this.#submitted.addBuild(connection, build) : undefined;
+    if (typeof build === "string") this.#submitted.addBuild(connection, build, request).start(own.name);
     followLoad(connection, view, (ms, step) => {
       const timer = setInterval(step, ms);
       this.#followers += 1;
       return () => {
         this.#followers -= 1;
         clearInterval(timer);
-        unlist?.();
       };
     });
   }
@@ -237,7 +240,22 @@ export class ClusterMember {
     return job && heldPlace(job);
   }
 
-  #lazyMigration(placement: Sharing & { place: Placer }, users: UserNames): LazyMigration {
+  #hold({ needs, from }: PlaceClaim): HeldPlace {
+    const place = heldPlace(this.#placement.adopt(needs, from));
+    if (from !== this.#deps.own.id) return place;
+    const { end } = place;
+    const endOwn = this.#placement.inFlight.start(from, { ...needs, startedAtMs: bootClockMs() });
+    place.end = () => {
+      end();
+      endOwn(bootClockMs());
+    };
+    return place;
+  }
+
+  #lazyMigration(
+    placement: Sharing & { place: Placer; detached: DetachedDeps },
+    users: UserNames,
+  ): LazyMigration {
     const { own, members, peers, local, program, criuPaths, say } = this.#deps;
     let self = members.byId(own.id) as Member;
     const load = (): Migration =>
@@ -396,5 +414,6 @@ function heldPlace(job: RunningJob): HeldPlace {
       job.usedMiB = value;
     },
     end: () => job.end(bootClockMs()),
+    claim: { needs: job.needs, from: job.from },
   };
 }

@@ -1,5 +1,6 @@
 import type { KnownLoad } from "../../common/contract.ts";
 import type { Member } from "../../common/membership.ts";
+import type { DetachedDeps } from "../jobs/detached-job.ts";
 import type { Placer } from "../jobs/placer.ts";
 import type { HostDeps } from "../jobs/host.ts";
 import type { Sharing } from "../jobs/migration.ts";
@@ -8,11 +9,13 @@ import type { JobAsk, Reply } from "../placement/reserve.ts";
 import type { CpuFeatures } from "./cpu-features.ts";
 import type { Criu } from "./criu.ts";
 import type { HostedJob } from "./hosted-job.ts";
+import type { Custody } from "./custody.ts";
 import type { Hello } from "./protocol.ts";
 
 /** What migration needs from the rest of the agent. */
 export type MigrationDeps = Pick<HostDeps, "native" | "claim" | "refusal" | "userName" | "say"> &
   Sharing & {
+    detached: DetachedDeps;
     own: () => Member;
     peers: Peers;
     /** Those that may be alive, including this one. */
@@ -40,7 +43,7 @@ export type Context = MigrationDeps & {
   /** The migratable jobs on this node, by ID. */
   jobs: Map<string, HostedJob>;
   /** Adds a job, and removes it when it ends or leaves. */
-  register: (job: HostedJob) => void;
+  register: (job: HostedJob, custody: Custody | undefined) => void;
   /** Opens a channel of kind `migration`, also to this member itself. */
   open: (member: number, hello: Hello) => Promise<Channel>;
 };

@@ -1,4 +1,4 @@
-import type { JobListener, JobPort } from "../jobs/sending.ts";
+import type { JobListener, JobPort } from "../jobs/job-port.ts";
 import { frame } from "../local/frames.ts";
 import type { Channel } from "../peers/channel.ts";
 import { FrameQueue } from "./frame-queue.ts";

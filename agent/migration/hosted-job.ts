@@ -1,7 +1,11 @@
-import { type HeldPlace, isForJob, jobFrameMost } from "../jobs/host.ts";
-import { frame } from "../local/frames.ts";
+import type { DetachedJob } from "../jobs/detached-job.ts";
+import type { HeldPlace } from "../jobs/held-place.ts";
+import { isForJob, jobFrameMost } from "../jobs/host.ts";
+import { endOfExit } from "../jobs/job-end.ts";
+import { decodeExit, frame, withUsage } from "../local/frames.ts";
 import type { NativeJob } from "../local/native.ts";
 import type { Channel } from "../peers/channel.ts";
+import type { JobEnd } from "../records/ledger.ts";
 import type { FileTracker } from "./file-tracker.ts";
 import { decodeFrames, FrameQueue } from "./frame-queue.ts";
 import { JobGroup } from "./job-group.ts";
@@ -36,6 +40,12 @@ export class HostedJob {
   /** Resolves when it has ended or left. */
   readonly ended: Promise<void>;
   move: MoveObserver | undefined;
+  /** It is set while this node keeps the record of a detached job. */
+  detached: DetachedJob | undefined;
+  /** How it has ended here. */
+  result: JobEnd | undefined;
+  /** The greatest memory that has been measured here. */
+  peakBytes = 0;
   /** Why the last attempt to move it failed. */
   failure: string | undefined;
   /** How long its move to this node took, and the time before which it is not balanced again (performance.now). */
@@ -167,12 +177,17 @@ export class HostedJob {
     } else if (type === frame.snapshot) this.#onSnapshot?.(Buffer.from(payload));
     else if (type === frame.restored) this.move?.restored?.();
     else if (type === frame.lost) this.kill(decodeUtf8(payload));
-    else this.#forward(type, payload);
+    else if (type === frame.exit) {
+      const { cpuSeconds } = this.#history;
+      this.#forward(type, withUsage(payload, { cpuSeconds, peakBytes: this.peakBytes }));
+    } else this.#forward(type, payload);
   }
 
   #forward(type: number, payload: Buffer): void {
     const muted = this.move?.mutes() === true;
     if (!muted) this.sendHome(type, payload);
+    if (type === frame.stderr) this.detached?.notice(decodeUtf8(payload));
+    if (type === frame.exit && !muted) this.result = endOfExit(decodeExit(payload));
     if (type !== frame.exit && type !== frame.error) return;
     const reason = type === frame.error ? decodeUtf8(payload) : "the job has ended";
     if (muted) this.#detach()?.destroy(reason);
@@ -190,6 +205,7 @@ export class HostedJob {
   #end(reason: string): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    this.result ??= { outcome: "lost", reason };
     this.tracker?.stop();
     this.place.end();
     this.#running.resolve();

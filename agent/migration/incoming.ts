@@ -9,6 +9,7 @@ import { costOnTarget, restMs } from "./balance.ts";
 import type { Context } from "./context.ts";
 import { cpuMismatch } from "./cpu-features.ts";
 import { criuMissing, type PageTransfer, removeGhostFiles, removeInitCopies } from "./criu.ts";
+import { type Custody, custodyOf } from "./custody.ts";
 import { changedFile, type FileIdentity, lostLock } from "./file-identities.ts";
 import { FileTracker } from "./file-tracker.ts";
 import { HostedJob } from "./hosted-job.ts";
@@ -50,6 +51,7 @@ export class IncomingMove {
   readonly #beganAtMs = performance.now();
   readonly #decided = Promise.withResolvers<void>();
   readonly #files: TreeReceiver;
+  readonly #custody: Custody | undefined;
   #state = targetStart;
   #channel: Channel;
   #job: HostedJob | undefined;
@@ -64,6 +66,7 @@ export class IncomingMove {
     this.#context = context;
     this.#offer = offer;
     this.#channel = channel;
+    this.#custody = custodyOf(offer.handover);
     this.#files = new TreeReceiver(offer.job.owner, channel);
     this.decided = this.#decided.promise;
     channel.onMessage = (type, payload) => this.#fromSource(type, payload);
@@ -281,7 +284,7 @@ export class IncomingMove {
     job.move = undefined;
     job.lastMoveMs = nowMs - this.#beganAtMs;
     job.restsUntilMs = nowMs + restMs(this.#offer.cause, job.lastMoveMs, job.history.balancingMoves);
-    this.#context.register(job);
+    this.#context.register(job, this.#custody);
     job.resume(this.#payload);
     // CRIU needs its action script until it exits.
     void job.running.then(() => this.#store?.close());

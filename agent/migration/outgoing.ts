@@ -7,6 +7,7 @@ import type { Channel } from "../peers/channel.ts";
 import { type JobResources, type OpenResource } from "./blockers.ts";
 import type { Context } from "./context.ts";
 import { initFileOf, type PageTransfer } from "./criu.ts";
+import { handoverOf } from "./custody.ts";
 import type { HostedJob } from "./hosted-job.ts";
 import { ImageStore } from "./image-store.ts";
 import { inspectJob } from "./inspect.ts";
@@ -108,6 +109,7 @@ export class OutgoingMove {
       cpu: this.#context.cpu,
       pipes,
       initFile,
+      handover: handoverOf(this.#context.detached, job),
       temporaryBytes: bytesByDirectory(trees),
       // Each process has one working directory.
       processes: open.filter(({ kind }) => kind === "directory").length,
@@ -328,6 +330,7 @@ export class OutgoingMove {
   }
 
   async #finish(outcome: Outcome): Promise<void> {
+    if (outcome.kind === "moved") this.#plan.job.detached?.moved(this.#plan.target.name);
     const downtimeMs = Math.round(performance.now() - (this.#frozenAtMs ?? performance.now()));
     await this.#serially(() => Promise.resolve());
     this.#store?.close();

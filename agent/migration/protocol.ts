@@ -24,6 +24,8 @@ export type JobDescription = {
   command: readonly string[];
   startedAtMs: number;
   detached: boolean;
+  /** The output file of a detached job. */
+  output?: string | undefined;
   /** As declared with `mexec --cores` and `--memory`; 0 MiB if not declared. */
   cores: number;
   memoryMiB: number;
@@ -57,11 +59,15 @@ export type Offer = {
   processes: number;
   /** The target declines if the job would cost more there (balance.ts). */
   maxCost?: number;
+  handover?: Handover | undefined;
 };
+
+/** Passes the record of a detached job, and what is left of its time limit, to its next node. */
+export type Handover = { ticket?: unknown; timeoutMs?: number | undefined };
 
 /** The first message of a channel of kind `migration`. */
 export type Hello =
-  | { type: "start"; job: JobDescription; reservation: number }
+  | { type: "start"; job: JobDescription; reservation: number; handover?: Handover | undefined }
   | { type: "attach"; job: string; move: string }
   | { type: "offer"; offer: Offer }
   | { type: "query"; move: string };

@@ -4,7 +4,6 @@ import { messageOf } from "../../common/errors.ts";
 import { escapeControls } from "../../common/escape-controls.ts";
 import type { Member } from "../../common/membership.ts";
 import { abortOnClose } from "../jobs/client.ts";
-import { isMigratableId } from "../jobs/job-record.ts";
 import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import type { LocalRequest } from "../local/server.ts";
@@ -77,12 +76,10 @@ export class JobRequests {
   }
 
   #validate(job: string, node: string | undefined): (Reply & { status?: number }) | undefined {
-    if (/^.+:\d+$/.test(job))
-      return { error: `cannot move ${job}: only jobs started with mexec --migratable can move` };
-    if (!isMigratableId(job))
+    if (!/^\S+:[\w-]+$/.test(job))
       return {
         status: 2,
-        error: `invalid job ID "${job}": expected an ID shown by mps, such as n001:m4f2a9c`,
+        error: `invalid job ID "${job}": expected an ID shown by mps, such as n001:tqz4k1-17`,
       };
     if (node !== undefined && !this.#context.allMembers().some(({ name }) => name === node))
       return { status: 2, error: `unknown node "${node}"` };
@@ -101,7 +98,8 @@ export class JobRequests {
         return { error: `no result for job ${request.job}: ${messageOf(error)}` };
       }
     }
-    return { error: `job ${request.job} not found on any reachable node` };
+    const hint = request.type === "move" ? "; only jobs started with mexec --migratable can move" : "";
+    return { error: `job ${request.job} not found on any reachable node${hint}` };
   }
 
   async #find(job: string): Promise<Member | undefined> {

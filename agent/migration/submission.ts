@@ -1,4 +1,3 @@
-import { randomBytes } from "node:crypto";
 import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
 import {
@@ -10,22 +9,25 @@ import {
   orRefused,
   placementRequest,
 } from "../jobs/client.ts";
-import { groupRefusal, type HeldPlace, noPlace, withAllowedGroups } from "../jobs/host.ts";
+import type { HeldPlace } from "../jobs/held-place.ts";
+import { groupRefusal, noPlace, withAllowedGroups } from "../jobs/host.ts";
 import type { RunRequest } from "../jobs/run-request.ts";
 import type { Selection } from "../jobs/selection.ts";
-import type { JobListener, JobPort, JobWords, StartedPlace } from "../jobs/sending.ts";
+import type { JobListener, JobPort } from "../jobs/job-port.ts";
+import type { JobWords, StartedPlace } from "../jobs/sending.ts";
 import { encodeMigratableSpawn, frame, twoTexts } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { refuse } from "../local/server.ts";
 import type { Channel } from "../peers/channel.ts";
 import type { Context } from "./context.ts";
 import { criuMissing } from "./criu.ts";
+import { custodyOf } from "./custody.ts";
 import { FileTracker } from "./file-tracker.ts";
 import { HomeRelay } from "./home-relay.ts";
 import { HostedJob } from "./hosted-job.ts";
 import { loopback } from "./loopback.ts";
 import { chooseFirstPid } from "./process-ids.ts";
-import { type Hello, type JobDescription, type Requirements } from "./protocol.ts";
+import { type Handover, type Hello, type JobDescription, type Requirements } from "./protocol.ts";
 
 const placesTried = 8;
 
@@ -89,8 +91,8 @@ export class Submissions {
       const node = place.kind === "home" ? name : place.name;
       const result = await followJob(asker, {
         node,
-        detached: job.spec.detached,
-        start: (listener) => this.#start(place, this.#describe(node, request, job), job, listener),
+        account: job.account,
+        start: (listener) => this.#start(place, this.#describe(request, job), job, listener),
         isRetried: (message) => tried < placesTried && message.includes(noPlace),
       });
       if (result === "done") return;
@@ -98,13 +100,14 @@ export class Submissions {
   }
 
   /** Takes a job that its home node has placed here. The process is the first message. */
-  take(channel: Channel, { job, reservation }: Hello & { type: "start" }, from: Member): void {
+  take(channel: Channel, { job, reservation, handover }: Hello & { type: "start" }, from: Member): void {
     const refusal = this.#context.refusal(job.owner.uid) ?? groupRefusal(job.owner);
     channel.onMessage = (_type, bytes) => {
       channel.onMessage = undefined;
       const place = refusal === undefined ? this.#context.claim(reservation, from.id) : undefined;
       if (place !== undefined) {
-        this.#spawn(channel, { ...job, owner: withAllowedGroups(job.owner) }, { place, guest: true }, bytes);
+        const description = { ...job, owner: withAllowedGroups(job.owner) };
+        this.#spawn(channel, description, { place, guest: true, handover }, bytes);
       } else if (refusal === undefined) channel.destroy(noPlace);
       else {
         channel.send(frame.error, Buffer.from(refusal));
@@ -144,18 +147,18 @@ export class Submissions {
     return undefined;
   }
 
-  #describe(node: string, request: RunRequest, { owner, spec }: JobWords): JobDescription {
+  #describe(request: RunRequest, { owner, spec, account }: JobWords): JobDescription {
     const { cores, memoryMiB = 0 } = request;
     const { id, name } = this.#context.own();
     const { uid, gid, groups } = owner;
     return {
-      // Not a counter: the job may outlive this boot of the node on which it starts.
-      id: `${node}:m${randomBytes(3).toString("hex")}`,
+      id: account.id,
       home: { id, name },
       owner: { uid, gid, groups },
       command: spec.command,
       startedAtMs: Date.now(),
       detached: spec.detached,
+      output: spec.output,
       cores,
       memoryMiB,
       ...(request.reservesCores && { reservesCores: true }),
@@ -166,22 +169,24 @@ export class Submissions {
   async #start(
     place: StartedPlace,
     job: JobDescription,
-    { bytes }: JobWords,
+    { bytes, account }: JobWords,
     listener: JobListener,
   ): Promise<JobPort | undefined> {
     // A job that starts here holds its slot itself, until it leaves.
     const endPlacement = place.kind === "node" ? place.end : (): void => undefined;
+    const handover = job.detached ? account.facts() : undefined;
     let channel: Channel;
     if (place.kind === "home") {
       const [near, far] = loopback(this.#context.own());
       channel = near;
-      this.#spawn(far, job, { place: place.place, guest: false }, bytes);
+      this.#spawn(far, job, { place: place.place, guest: false, handover }, bytes);
     } else {
       try {
         channel = await this.#context.open(place.member, {
           type: "start",
           job,
           reservation: place.reservation,
+          handover,
         });
       } catch (error) {
         endPlacement();
@@ -217,7 +222,7 @@ export class Submissions {
   #spawn(
     home: Channel,
     description: JobDescription,
-    slot: { place: HeldPlace; guest: boolean },
+    { handover, ...slot }: { place: HeldPlace; guest: boolean; handover: Handover | undefined },
     process: Uint8Array,
   ): void {
     const { own, criu, register } = this.#context;
@@ -237,10 +242,11 @@ export class Submissions {
     const problem = role === "head" ? "it runs on the head" : !criu.installed && `${name}: ${criuMissing}`;
     if (problem !== false)
       home.send(frame.note, Buffer.from(`mexec: warning: the job cannot move: ${problem}\n`));
+    job.firstPid = chooseFirstPid(this.#context.jobs.values());
+    register(job, custodyOf(handover));
     home.send(frame.started, twoTexts(description.id, name));
     if (description.detached) home.end();
     else job.attach(home);
-    job.firstPid = chooseFirstPid(this.#context.jobs.values());
     const payload = encodeMigratableSpawn(description.owner, process, job.firstPid);
     const create: Parameters<HostedJob["start"]>[0] = (listener) => {
       if (this.#context.native() !== native) throw new Error("mexecd has exited");
@@ -251,6 +257,5 @@ export class Submissions {
       job
         .startTracked(new FileTracker(this.#context.program), create)
         .catch((error: unknown) => job.kill(messageOf(error)));
-    register(job);
   }
 }

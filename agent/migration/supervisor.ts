@@ -192,4 +192,6 @@ async function measure(job: HostedJob, tracked: Tracked): Promise<void> {
   Object.assign(tracked, { cpuSeconds, waitedSeconds, measuredAtMs: nowMs, cpuShare, waitShare });
   tracked.memoryMiB = Math.ceil(((await job.group?.memoryBytes()) ?? 0) / 2 ** 20);
   job.place.usedMiB = tracked.memoryMiB;
+  job.peakBytes = Math.max(job.peakBytes, tracked.memoryMiB * 2 ** 20);
+  job.detached?.use({ cpuSeconds, peakMemoryBytes: job.peakBytes });
 }

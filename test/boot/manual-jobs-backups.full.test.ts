@@ -49,7 +49,7 @@ async function checkJobs({ rack, check }: ManualLab): Promise<void> {
       /^[* ] +n00\d.*|^selected .*/gm,
       /(?<=^load )[^]*/gm,
       // These are the head's name, a job's ID and its memory.
-      /(?<=^excluded )\S+(?=:)|\bn002:\d+|\b\d+[KM]\b/gm,
+      /(?<=^excluded )\S+(?=:)|\bn001:\w+-\d+|\b\d+[KM]\b/gm,
     ],
   });
 }

@@ -49,15 +49,15 @@ it("a closed standard stream stays closed, and mexec does not reuse its descript
   assert.deepEqual([exitCode, stderr], [255, "mexec: cannot write standard output: Bad file descriptor"]);
 });
 
-it("a local detached command writes mexec.out in its working directory, even with stdin closed", async ({
+it("a local detached command writes mexec-PID.out in its working directory, even with stdin closed", async ({
   signal,
 }) => {
   mkdirSync(join(place, "sub"));
   const env = { PROVISION_AGENT_SOCKET: join(place, "none") };
   const script = `pwd; readlink /proc/self/fd/0; touch done`;
-  await bash(`"$mexec" -d -C sub sh -c "$script" <&-`, { ...env, script });
+  const { stdout: pid } = await bash(`"$mexec" -d -C sub sh -c "$script" <&-`, { ...env, script });
   while (!existsSync(join(place, "sub/done"))) await sleep(5, undefined, { signal });
-  assert.equal(readFileSync(join(place, "sub/mexec.out"), "utf8"), `${place}/sub\n/dev/null\n`);
+  assert.equal(readFileSync(join(place, `sub/mexec-${pid}.out`), "utf8"), `${place}/sub\n/dev/null\n`);
 });
 
 it("a retried command is notified that its output is already closed", async () => {

@@ -296,7 +296,7 @@ it("a detached job keeps running after mexec exits, and mkill stops it by ID", a
     "-c",
     "echo begun; exec sleep 61306",
   ]);
-  assert.match(id, /^n003:\d+$/);
+  assert.match(id, /^n001:\w+-\d+$/);
   await until(
     "the job's output",
     () => readFileSync(join(shared, "detached.out"), { encoding: "utf8", flag: "a+" }) === "begun\n",

@@ -197,7 +197,7 @@ describe("job slots", timeLimit(170), () => {
       const terminal = bash(`{ ${keys}; } | SHELL=/bin/sh script -qc '${session}' /dev/null`);
       let shown = "";
       terminal.stdout.on("data", (chunk: Buffer) => (shown += chunk.toString()));
-      await until("the notice", () => /waiting: .* \(job n001:\d+\)/.test(shown));
+      await until("the notice", () => /waiting: .* \(job n001:\S+\)/.test(shown));
       writeFileSync(join(cluster.shared, "interrupt"), "");
       assert.match((await terminal).stdout, /status 130/);
       assert.equal(shown.match(/waiting/g)?.length, 1);

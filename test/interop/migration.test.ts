@@ -33,7 +33,7 @@ describe("a migratable job", timeLimit(180), () => {
   it("has the streams, user and exit status of any other job, on its home node and elsewhere", async () => {
     for (const node of ["n001", "n002"]) {
       const job = await rack.start("-n", node, "sh", "-c", "cat; id -u >&2; exit 130");
-      assert.match(job.id, new RegExp(`^${node}:m[0-9a-f]{6}$`));
+      assert.match(job.id, /^n001:\w+-\d+$/);
       const input = randomBytes(3 << 20);
       job.child.stdin.end(input);
       assert.equal(await job.ended, 130);

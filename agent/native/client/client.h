@@ -7,6 +7,10 @@
 /* Exit statuses for mexec's own failures. The command's exit status is passed on unchanged. */
 #define STATUS_FAILED 255
 #define STATUS_USAGE 2
+#define STATUS_TIMEOUT 124
+
+/* A job or task that has exceeded its time limit is killed this long after SIGTERM. agent/jobs/time-limit.ts allows the same. */
+#define TIMEOUT_GRACE_MS 3000
 
 /* Records where a command ran, and that it did not finish because a node or an agent failed. */
 struct run_loss {
@@ -27,24 +31,26 @@ struct run_options {
   const char *avoided;    /* comma-separated names of nodes that the first attempt excludes, or NULL */
   const char *architecture; /* NULL: this machine's architecture */
   const char *directory;  /* NULL: the current directory */
-  const char *output;     /* output file of a detached command; NULL: mexec.out */
+  const char *output;     /* output file of a detached command */
+  const char *part_of;    /* the ID of the build or list whose record covers this job, or NULL */
   const char *target;     /* the make target, or NULL */
   const char *command;    /* name under which the agent records memory use; NULL: derived from the first argument */
   struct run_loss *loss;  /* output: collects the node and agent failures of all attempts; may be NULL */
   uint64_t memory_mib;    /* 0: not specified */
   unsigned cores;         /* 0: not specified */
+  int64_t timeout_ms;     /* 0: no limit */
   unsigned retries;
   bool best, all, why, json, tty, detach, no_stdin, verbose, recipe, migratable, now;
   bool needs_locale;      /* a recipe line must go to a node that has its locale, as every other job does */
   bool task;              /* a line of a list: its range may include nodes that are down, and it needs the agent */
-  /* Runs the command on this machine and returns its exit status. NULL: this process execs the command. */
+  /* Runs the command on this machine and returns its exit status. NULL: run_as_parent. */
   int (*run_here)(const struct run_options *options);
   char **environment;     /* NULL: this process's environment */
   char **arguments;       /* NULL-terminated and not empty */
 };
 
 /* Runs a command on the node that the agent selects, or locally if there is no agent, and returns its exit status. Does not return if a
- * signal killed the command, or if this process execs the command locally. */
+ * signal killed the command. */
 int run_command(const struct run_options *options);
 
 /* Returns the number of cores on which this process may run. Exits with a message if --cores asks for more. Call it only without an agent. */

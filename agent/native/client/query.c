@@ -33,13 +33,26 @@ static bool receive_text(int file, struct buffer *in, struct buffer *text) {
   }
 }
 
-bool query_agent(struct buffer *request, struct buffer *text) {
-  struct buffer in = {0};
+/* Returns the connection, or -1. */
+static int open_request(struct buffer *request) {
   const int file = connect_agent();
   buffer_add8(request, '}');
-  const bool is_done = file >= 0 && send_request(file, request) && receive_text(file, &in, text);
-  if (file >= 0) close(file);
+  const bool is_sent = file >= 0 && send_request(file, request);
+  if (file >= 0 && !is_sent) close(file);
   free(request->data);
+  return is_sent ? file : -1;
+}
+
+bool notify_agent(struct buffer *request) {
+  const int file = open_request(request);
+  return file >= 0 && close(file) == 0;
+}
+
+bool query_agent(struct buffer *request, struct buffer *text) {
+  struct buffer in = {0};
+  const int file = open_request(request);
+  const bool is_done = file >= 0 && receive_text(file, &in, text);
+  if (file >= 0) close(file);
   free(in.data);
   buffer_add8(text, '\0');
   text->length--;

@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include "../mexecd/endpoint.h"
+#include "detach.h"
+#include "own-job.h"
 #include "run.h"
 #include "terminal.h"
 
@@ -20,10 +22,7 @@ static void take_started(struct run *run, const char *payload, size_t length) {
   run->loss->started_ms = monotonic_ms();
   run_begin_outputs(run);
   if (run->options->verbose) say("running on %s as job %s", run->node, run->job);
-  if (run->options->detach) {
-    printf("%s\n", run->job);
-    fflush(stdout);
-  }
+  if (run->options->detach && own_job_id() == NULL) own_job_set_id(run->job);
   if (run->attached_tty && isatty(STDIN_FILENO) && terminal_is_ours()) terminal_make_raw();
 }
 
@@ -39,7 +38,7 @@ static void take_moved(struct run *run, const char *node) {
 /* The payload has the reason, a NUL and the job's ID. */
 static void take_home(struct run *run, const char *payload, size_t length) {
   const size_t reason = strnlen(payload, length);
-  snprintf(run->job, sizeof run->job, "%s", reason + 1 < length ? payload + reason + 1 : "");
+  if (reason + 1 < length && !run->options->task) own_job_set_id(payload + reason + 1);
   snprintf(run->loss->reason, sizeof run->loss->reason, "%s", payload);
   if (run->options->verbose) say("running locally: %s", payload);
   run->outcome = OUTCOME_HOME;
@@ -75,6 +74,7 @@ static void take_frame(struct run *run, uint8_t type, const uint8_t *payload, si
   switch (type) {
     case FRAME_HOME: take_home(run, (const char *)payload, length); return;
     case FRAME_STARTED: take_started(run, (const char *)payload, length); return;
+    case FRAME_WAITING: detach_return(); return;
     case FRAME_MOVED: take_moved(run, (const char *)payload); return;
     case FRAME_STDOUT: run_take_output(run, 0, payload, length); return;
     case FRAME_STDERR: run_take_output(run, 1, payload, length); return;
@@ -85,7 +85,8 @@ static void take_frame(struct run *run, uint8_t type, const uint8_t *payload, si
     case FRAME_STDIN_CLOSED: run->input_open = false; return;
     case FRAME_EXIT: take_exit(run, payload, length); return;
     case FRAME_ERROR:
-      say("%s", (const char *)payload);
+      if (run->options->detach && !run->started) own_job_refuse("%s", (const char *)payload);
+      else say("%s", (const char *)payload);
       run->loss->lost = !run->started;
       snprintf(run->loss->reason, sizeof run->loss->reason, "%s", (const char *)payload);
       run->outcome = OUTCOME_DONE;
@@ -106,6 +107,10 @@ void run_read_agent(struct run *run) {
   buffer_reserve(&run->from_agent, 2 * CHUNK + 1);
   const ssize_t got = recv(run->socket, buffer_bytes(&run->from_agent) + run->from_agent.length, 2 * CHUNK, MSG_DONTWAIT);
   if (got < 0 && (errno == EINTR || errno == EAGAIN)) return;
+  if (got <= 0 && run->options->detach && detach_has_returned()) {
+    run->outcome = OUTCOME_RECONNECT;
+    return;
+  }
   if (got <= 0) {
     say("the command was terminated because the local agent stopped");
     run->loss->lost = true;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "locales.h"
+#include "own-job.h"
 #include "run.h"
 #include "terminal.h"
 #include "ties.h"
@@ -37,6 +38,11 @@ static uint32_t count_strings(char **strings) {
   return count;
 }
 
+static const char *entry_of_job(char **environment) {
+  while (*environment != NULL && strncmp(*environment, JOB_VARIABLE "=", sizeof JOB_VARIABLE) != 0) environment++;
+  return *environment;
+}
+
 void run_add_process(const struct run *run, struct buffer *words, uint64_t ignored, uint64_t blocked) {
   const struct run_options *options = run->options;
   char here[PATH_MAX];
@@ -61,7 +67,9 @@ void run_add_process(const struct run *run, struct buffer *words, uint64_t ignor
   if (flags & PROCESS_TTY) terminal_add(words);
   char **environment = options->environment == NULL ? environ : options->environment;
   buffer_add32(words, count_strings(options->arguments));
-  buffer_add32(words, count_strings(environment));
+  /* The agent adds the job's own ID. A recipe line has the environment of its make. */
+  const char *outer_job = options->recipe ? NULL : entry_of_job(environment);
+  buffer_add32(words, count_strings(environment) - (outer_job != NULL));
   const char *directory = options->directory != NULL ? options->directory : "";
   if (directory[0] != '/') {
     /* Uses getcwd, not $PWD, which may contain a symlink that points to a different directory on another node.
@@ -71,10 +79,11 @@ void run_add_process(const struct run *run, struct buffer *words, uint64_t ignor
     if (directory[0] != '\0') buffer_add8(words, '/');
   }
   buffer_add(words, directory, strlen(directory) + 1);
-  const char *output = !options->detach ? "" : options->output != NULL ? options->output : "mexec.out";
+  const char *output = options->detach && options->output != NULL ? options->output : "";
   buffer_add(words, output, strlen(output) + 1);
   for (char **each = options->arguments; *each != NULL; each++) buffer_add(words, *each, strlen(*each) + 1);
-  for (char **each = environment; *each != NULL; each++) buffer_add(words, *each, strlen(*each) + 1);
+  for (char **each = environment; *each != NULL; each++)
+    if (*each != outer_job) buffer_add(words, *each, strlen(*each) + 1);
 }
 
 void run_add_request(const struct run *run, struct buffer *request) {
@@ -84,6 +93,10 @@ void run_add_request(const struct run *run, struct buffer *request) {
   if (options->architecture != NULL) json_text(request, "architecture", options->architecture);
   if (options->memory_mib > 0) json_number(request, "memoryMiB", options->memory_mib);
   if (options->cores > 0) json_number(request, "cores", options->cores);
+  if (options->timeout_ms > 0) json_number(request, "timeoutMs", (uint64_t)options->timeout_ms);
+  if (options->part_of != NULL) json_text(request, "partOf", options->part_of);
+  json_flag(request, "resumes", run->is_resumed);
+  json_flag(request, "retries", run->retries > 0);
   if (options->target != NULL) json_text(request, "target", options->target);
   if (options->command != NULL) json_text(request, "command", options->command);
   if (run->loss->nodes[0] != '\0') json_text(request, "exclude", run->loss->nodes);

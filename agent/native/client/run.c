@@ -1,5 +1,5 @@
 /* The client side of a remote command: exchanges stdin, stdout and stderr with the job's node, as frames that the agents forward. If the
- * agent selects this machine instead, mexec execs the command. */
+ * agent selects this machine instead, mexec runs the command itself. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <poll.h>
@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 #include "architecture.h"
+#include "detach.h"
+#include "own-job.h"
 #include "run.h"
 #include "signals.h"
 #include "terminal.h"
@@ -118,13 +120,15 @@ static bool begin(struct run *run, uint64_t ignored, uint64_t blocked) {
 }
 
 /* Returns true if the command should be retried, and rewinds standard input for the retry. */
-static bool may_retry(struct run *run, unsigned *retries) {
-  if (run->outcome != OUTCOME_LOST || *retries == 0) return false;
+static bool may_retry(struct run *run) {
+  if (run->outcome == OUTCOME_RECONNECT) return run->is_resumed = true;
+  if (run->outcome != OUTCOME_LOST || run->retries == 0) return false;
   if (run->input_sent > 0 && !run->input_seekable) {
     say("not retrying: the lost node already consumed part of standard input");
     return false;
   }
-  (*retries)--;
+  run->retries--;
+  run->is_resumed = true;
   if (run->input_seekable) lseek(STDIN_FILENO, run->input_start, SEEK_SET);
   run->input_open = !run->input_null;
   run->input_sent = 0;
@@ -145,14 +149,20 @@ unsigned require_cores(const struct run_options *options) {
 int run_command(const struct run_options *options) {
   static struct run_loss unasked;
   struct run run = {.options = options, .loss = options->loss != NULL ? options->loss : &unasked, .out = {{.file = STDOUT_FILENO}, {.file = STDERR_FILENO}}};
-  unsigned retries = options->retries;
+  run.retries = options->retries;
   const uint64_t ignored = signals_ignored(), blocked = signals_blocked();
   run_look_at_input(&run);
   run.attached_tty = options->tty;
   if (run.input_is_terminal) terminal_remember();
   signals_catch();
   do {
-    if (!begin(&run, ignored, blocked)) {
+    while (!begin(&run, ignored, blocked)) {
+      if (options->detach && detach_has_returned()) {
+        signals_put_back(ignored);
+        if (!await_agent()) return own_job_refuse("the agent of its home node has stopped");
+        signals_catch();
+        continue;
+      }
       run.loss->lost = options->task;
       if (options->task || options->nodes != NULL || options->all || options->why || options->migratable || architecture_is_foreign(options->architecture)) {
         say("cannot reach other nodes: no agent is running on this machine: %s", strerror(errno));
@@ -164,15 +174,19 @@ int run_command(const struct run_options *options) {
       return run_at_home(&run);
     }
     while (run.outcome == OUTCOME_NONE) {
-      if (run.started && options->detach) return 0;
+      if (run.started && options->detach) break;
       pump_once(&run);
     }
     drain_outputs(&run);
     close(run.socket);
+    if (run.started && options->detach) {
+      detach_return();
+      return 0;
+    }
     terminal_restore();
     /* If the user has interrupted the command, exit with the same signal, so that neither mexec nor mpmake retries it. */
     if (run.outcome == OUTCOME_LOST && run.interrupted_by != 0) signals_die_by(run.interrupted_by);
-  } while (may_retry(&run, &retries));
+  } while (may_retry(&run));
   if (run.outcome == OUTCOME_HOME) {
     signals_put_back(ignored);
     return run_at_home(&run);

@@ -6,7 +6,7 @@
 
 #include "client.h"
 
-enum outcome { OUTCOME_NONE, OUTCOME_EXIT, OUTCOME_HOME, OUTCOME_LOST, OUTCOME_DONE };
+enum outcome { OUTCOME_NONE, OUTCOME_EXIT, OUTCOME_HOME, OUTCOME_LOST, OUTCOME_DONE, OUTCOME_RECONNECT };
 
 struct output {
   int file;
@@ -29,6 +29,8 @@ struct run {
   char peeked[PEEK_BYTES];      /* input that has been sent, but is still in the pipe */
   size_t peeked_length;
   /* the job */
+  bool is_resumed;  /* the agent knows the job from an earlier connection */
+  unsigned retries; /* that are left */
   bool started, attached_tty, write_failed;
   char job[128], node[128];
   int interrupted_by; /* the last SIGINT, SIGQUIT or SIGTERM that was forwarded, or 0 */
@@ -69,10 +71,15 @@ void run_begin_outputs(struct run *run);
 void run_write_output(struct run *run, int stream);
 void run_take_output(struct run *run, int stream, const uint8_t *bytes, size_t length);
 
-/* Execs the command locally. Returns an exit status only if that fails, or 0 after starting a detached command. */
+/* Both run the command on this machine and return its exit status. They do not return if a signal has killed it. */
 int run_at_home(const struct run *run);
+int run_as_parent(const struct run_options *options);
 
-/* Starts a process that reports an out-of-memory kill when this process has ended. It does nothing on a machine without limits. */
-void run_watch_memory(void);
+/* Notes how many processes the kernel has killed in this control group. It does nothing on a machine without limits. */
+void memory_kills_begin(void);
+/* Returns a notice if there are more by now, or NULL. */
+const char *memory_kills_notice(void);
+/* Prints that notice, if there is one. */
+void memory_kills_say(void);
 
 #endif

@@ -52,7 +52,7 @@ static void find_ties(struct ties *ties) {
     if (ties->script.exceeded != NULL) tie_stay(ties, "the command %s", ties->script.exceeded);
   }
   ties->source = "--output";
-  if (options->detach) tie_path(ties, options->output != NULL ? options->output : "mexec.out");
+  if (options->detach) tie_path(ties, options->output != NULL ? options->output : "mexec-0.out");
   tie_environment(ties);
   tie_descriptors(ties);
 }

@@ -37,6 +37,8 @@ enum frame {
   FRAME_NOTE = 26,         /* message for standard error */
   FRAME_DONE = 27,         /* u8 exit status of a query */
   FRAME_MOVED = 28,        /* text: the node on which a migratable job now runs */
+  FRAME_JOB = 29,          /* text: the ID of a build or list */
+  FRAME_WAITING = 30,      /* a detached job has been accepted, and waits for a node */
 
   /* Agent to mexecd. */
   FRAME_SPAWN = 128,      /* u32 uid, u32 gid, u32 n, n × u32 groups, then PROCESS */
@@ -48,15 +50,16 @@ enum frame {
   FRAME_HOLD = 134,       /* pause the streams of a frozen job; mexecd replies with SNAPSHOT */
   FRAME_RESUME = 135,     /* undo HOLD, or let a restored job run; in the second case mexecd replies with RUNNING */
   FRAME_REFRESH = 136,    /* refresh the shared directories before the connection's next frame; u8 1: a failed flush is an error */
+  FRAME_FORGET = 137,     /* the end of a detached job is recorded, so mexecd need not keep it for the next agent */
 
   /* mexecd to agent. */
   FRAME_CONNECT = 160,    /* the client's credentials from the kernel: u32 pid, u32 uid, u32 gid, u32 n, n × u32 groups */
   FRAME_DISCONNECT = 161,
   FRAME_WRITTEN = 162,    /* u32 bytes that mexecd has written to the connection since the last report */
-  FRAME_READY = 163,      /* text: directory of the jobs' control groups */
+  FRAME_READY = 163,      /* text: directory of the jobs' control groups. The stream is the last job of the previous agent */
   FRAME_USAGE = 164,      /* u64 CPU time in µs, u64 bytes of memory */
   FRAME_LOCATED = 165,    /* 4 × u64 inodes of the pipes for stdin, stdout, stderr and status, text: directory of the control group */
-  FRAME_RUNNING = 166,    /* u32 PID of the job's init */
+  FRAME_RUNNING = 166,    /* u32 PID of a migratable job's init. For another detached job: its start is over, or it has survived */
   FRAME_SNAPSHOT = 167,   /* state of the job's streams (migratable-streams.c); empty if HOLD failed */
   FRAME_RESTORED = 168,   /* CRIU has restored the job and waits for RESUME */
 };

@@ -7,6 +7,7 @@
 
 #include "../client/architecture.h"
 #include "../client/client.h"
+#include "../client/detach.h"
 #include "../client/environment.h"
 #include "../task-list/task-list.h"
 
@@ -139,17 +140,18 @@ static void check_together(const struct run_options *options) {
   if (options->tty && options->detach) usage_fault("mexec", "--tty cannot be combined with --detach: a detached command has no terminal");
   if (options->migratable && (options->all || options->tty)) usage_fault("mexec", "--migratable cannot be combined with --all or --tty");
   if (options->output != NULL && !options->detach) usage_fault("mexec", "--output requires --detach; otherwise redirect the output with >");
+  if (options->output != NULL && options->output[0] == '\0') usage_fault("mexec", "--output: expected a file, got an empty name");
 }
 
 static void check_list(const struct list_options *list, const struct run_options *options) {
   if (list->path == NULL && (list->jobs > 0 || list->fresh)) usage_fault("mexec", "--jobs and --fresh require --list");
   if (list->path == NULL && list->json && !options->why) usage_fault("mexec", "--json requires --why, --list or --migrate");
   if (list->keep_finished && (list->path == NULL || list->fresh)) usage_fault("mexec", "--keep-finished requires --list, and cannot be combined with --fresh");
-  if (list->path == NULL && (list->shell != NULL || list->timeout_ms > 0)) usage_fault("mexec", "--shell and --timeout require --list");
+  if (list->path == NULL && list->shell != NULL) usage_fault("mexec", "--shell requires --list");
   if (list->path == NULL) return;
   if (options->arguments[0] != NULL) usage_fault("mexec", "--list: unexpected argument \"%s\"; the commands come from the list", options->arguments[0]);
-  if (options->all || options->tty || options->detach || options->now || options->why)
-    usage_fault("mexec", "--list cannot be combined with --all, --tty, --detach, --now or --why");
+  if (options->all || options->tty || options->now || options->why)
+    usage_fault("mexec", "--list cannot be combined with --all, --tty, --now or --why");
   if (options->output != NULL && options->output[0] == '\0') usage_fault("mexec", "--output: expected a directory, got an empty name");
 }
 
@@ -209,7 +211,7 @@ int mexec_main(int argc, char **argv) {
         break;
       case 'j': list.jobs = (unsigned)whole_number("mexec", "--jobs", optarg, MAX_RUNNING_TASKS); break;
       case OPTION_SHELL: list.shell = optarg; break;
-      case OPTION_TIMEOUT: list.timeout_ms = time_limit(optarg); break;
+      case OPTION_TIMEOUT: options.timeout_ms = time_limit(optarg); break;
       case OPTION_FRESH: list.fresh = true; break;
       case OPTION_KEEP_FINISHED: list.keep_finished = true; break;
       case OPTION_DRY_RUN: list.dry_run = true; break;
@@ -230,8 +232,18 @@ int mexec_main(int argc, char **argv) {
   check_list(&list, &options);
   if (list.path != NULL) {
     if (!has_retries) options.retries = TASK_RETRIES;
+    /* The list enforces the time limit of its tasks, and is the only part that is detached. */
+    list.timeout_ms = options.timeout_ms;
+    list.detach = options.detach && !list.dry_run;
+    options.timeout_ms = 0;
+    options.detach = false;
+    if (list.detach) detach_begin(options.arguments);
     return task_list_main(&list, &options);
   }
   check_together(&options);
+  if (options.detach && !options.why) {
+    detach_begin(options.arguments);
+    if (!detach_prepare_command(&options)) return STATUS_FAILED;
+  }
   return run_command(&options);
 }

@@ -7,8 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "control.h"
@@ -58,17 +56,9 @@ static int spare;
 static uint32_t last_connection;
 
 bool connections_listen(const char *path) {
-  struct sockaddr_un address = {.sun_family = AF_UNIX};
-  if (strlen(path) >= sizeof address.sun_path) {
-    errno = ENAMETOOLONG;
-    return false;
-  }
-  strcpy(address.sun_path, path);
-  unlink(path);
-  listener.file = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (listener.file < 0 || bind(listener.file, (struct sockaddr *)&address, sizeof address) != 0) return false;
   /* Any user may connect, because the kernel reports each client's identity. */
-  if (chmod(path, 0666) != 0 || listen(listener.file, 4096) != 0) return false;
+  listener.file = listen_at(path, 0666);
+  if (listener.file < 0) return false;
   spare = open("/dev/null", O_RDONLY | O_CLOEXEC);
   watch(&listener, EPOLLIN);
   return spare >= 0;
@@ -96,6 +86,13 @@ static void drop_connection(struct connection *connection) {
   sync_cancel(&connection->refresh);
   tell(FRAME_DISCONNECT, connection->id, NULL, 0);
   mark_dirty(connection);
+}
+
+void connections_end(void) {
+  close_endpoint(&listener);
+  close(spare);
+  for (unsigned i = 0; i < BUCKETS; i++)
+    for (struct connection *connection = connections[i]; connection != NULL; connection = connection->next) drop_connection(connection);
 }
 
 /* Counts a new connection for the user. Returns NULL if the user has reached the limit. */

@@ -16,4 +16,7 @@ void connection_take_frame(enum frame type, uint32_t id, const uint8_t *payload,
 /* Sends queued output without blocking and frees closed connections. Call it only after all epoll events have been handled. */
 void connections_flush(void);
 
+/* Closes the local socket and all its connections. */
+void connections_end(void);
+
 #endif

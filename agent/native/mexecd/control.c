@@ -19,9 +19,13 @@ static struct buffer to_agent, from_agent;
 
 void control_begin(int file) {
   control.file = file;
+  buffer_take(&to_agent, to_agent.length);
+  buffer_take(&from_agent, from_agent.length);
   fcntl(control.file, F_SETFD, FD_CLOEXEC);
   fcntl(control.file, F_SETFL, O_NONBLOCK);
 }
+
+void control_end(void) { close_endpoint(&control); }
 
 void tell(enum frame type, uint32_t stream, const void *payload, size_t length) {
   add_mux_frame(&to_agent, type, stream, payload, length);
@@ -50,6 +54,7 @@ ssize_t tell_from(int file, size_t most, enum frame type, uint32_t stream) {
 }
 
 bool control_flush(void) {
+  if (control.file < 0) buffer_take(&to_agent, to_agent.length);
   while (to_agent.length > 0) {
     const ssize_t wrote = send(control.file, buffer_bytes(&to_agent), to_agent.length, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (wrote < 0 && errno == EINTR) continue;

@@ -10,6 +10,8 @@
 #define GROUPS_MOST 65536u
 
 void control_begin(int file);
+/* Closes the connection to the agent. Frames are discarded until the next control_begin. */
+void control_end(void);
 
 /* Both functions queue a frame for the agent. control_flush sends it. */
 void tell(enum frame type, uint32_t stream, const void *payload, size_t length);

@@ -1,18 +1,22 @@
 /*
  * mexecd is the agent's native helper. It does what Node.js cannot: it owns the local socket, gets each caller's identity from the
  * kernel, and starts job processes, relays their streams and reaps them. The agent starts it with one end of a socket pair and makes all
- * decisions. When the agent exits, mexecd kills every job.
+ * decisions. When the agent exits, mexecd kills every job but the detached ones. It stays for those, and the next agent connects to it
+ * at SOCKET-PATH.daemon.
  *
  *     [PROVISION_JOB_CPUS=LIST] mexecd CONTROL-DESCRIPTOR [SOCKET-PATH]
  */
 #define _GNU_SOURCE
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "connections.h"
@@ -24,7 +28,14 @@
 #include "jobs.h"
 #include "../common/wire.h"
 
+/* Without an agent, mexecd checks at this interval whether it is still needed. It keeps the results of ended jobs for a day. */
+#define ALONE_CHECK_MS 1000
+#define RESULTS_KEPT_MS 86400000
+
 static struct endpoint signals = {.place = PLACE_SIGNALS};
+/* The socket for the next agent. It is watched only while there is none. */
+static struct endpoint successor = {.place = PLACE_CONTROL, .file = -1};
+static char successor_path[PATH_MAX];
 
 static void take_frame(enum frame type, uint32_t stream, uint8_t *payload, size_t length) {
   if (stream & CONNECTION_BIT) connection_take_frame(type, stream, payload, length);
@@ -57,12 +68,15 @@ static void bury_dead(void) {
   jobs_reap();
 }
 
+/* -1 stands for no limit. */
+static int earlier(int one_ms, int other_ms) { return one_ms < 0 || (other_ms >= 0 && other_ms < one_ms) ? other_ms : one_ms; }
+
 /* Runs one event loop iteration. Frames from the agent and exited processes are handled last, because both can free a job that a pending
- * epoll event still points to. */
+ * epoll event still points to. Returns false when the agent has gone, or the next one has come. */
 static bool round_once(void) {
   struct epoll_event events[128];
   const int ending_ms = jobs_check_ending(), sync_ms = syncs_check();
-  const int timeout = ending_ms < 0 || (sync_ms >= 0 && sync_ms < ending_ms) ? sync_ms : ending_ms;
+  const int timeout = earlier(earlier(ending_ms, sync_ms), successor.watched != 0 ? ALONE_CHECK_MS : -1);
   /* Call this before control_flush, because it queues frames that control_flush must send to the agent. */
   connections_flush();
   if (!control_flush()) return false;
@@ -75,9 +89,39 @@ static bool round_once(void) {
     else if (endpoint->place == PLACE_CONTROL) spoke = true;
     else serve(&events[i]);
   }
-  if (spoke && !control_read(take_frame)) return false;
+  if (spoke && (successor.watched != 0 || !control_read(take_frame))) return false;
   if (died) bury_dead();
   return true;
+}
+
+/* A removed socket means that no agent can come. */
+static bool is_needed(int64_t *running_ms) {
+  const struct kept_jobs kept = jobs_kept();
+  if (kept.running > 0 || groups_shelter_jobs()) *running_ms = monotonic_ms();
+  else if (kept.ended == 0 || access(successor_path, F_OK) != 0) return false;
+  return monotonic_ms() - *running_ms < RESULTS_KEPT_MS;
+}
+
+/* Serves the detached jobs until the next agent has connected. Returns false if there are none. */
+static bool outlive_agent(const char *path) {
+  int64_t running_ms = monotonic_ms();
+  connections_end();
+  unlink(path);
+  if (!is_needed(&running_ms)) return false;
+  jobs_kill_unkept();
+  control_end();
+  /* The program that has started the agent may be waiting for the end of its output. */
+  const int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
+  dup2(null, STDOUT_FILENO);
+  dup2(null, STDERR_FILENO);
+  close(null);
+  watch(&successor, EPOLLIN);
+  int agent = -1;
+  while (agent < 0 && is_needed(&running_ms))
+    if (!round_once()) agent = accept4(successor.file, NULL, NULL, SOCK_CLOEXEC);
+  watch(&successor, 0);
+  if (agent >= 0) control_begin(agent);
+  return agent >= 0;
 }
 
 static int fail(const char *what) {
@@ -115,10 +159,16 @@ int daemon_main(int argc, char **argv) {
     fprintf(stderr, "mexecd: %s\n", fault);
     return 1;
   }
-  if (argc > 2 && !connections_listen(argv[2])) return fail(argv[2]);
-  tell(FRAME_READY, 0, base, strlen(base));
-  while (round_once()) continue;
+  const char *path = argv[2];
+  if (path != NULL) snprintf(successor_path, sizeof successor_path, "%s.daemon", path);
+  if (path != NULL && (successor.file = listen_at(successor_path, 0600)) < 0) return fail(successor_path);
+  do {
+    if (path != NULL && !connections_listen(path)) return fail(path);
+    const uint32_t last_job = jobs_announce();
+    tell(FRAME_READY, last_job, base, strlen(base));
+    while (round_once()) continue;
+  } while (path != NULL && outlive_agent(path));
+  unlink(successor_path);
   groups_end();
-  if (argc > 2) unlink(argv[2]);
   return 0;
 }

@@ -1,7 +1,12 @@
 #define _GNU_SOURCE
 #include "endpoint.h"
 
+#include <errno.h>
 #include <stddef.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -25,6 +30,19 @@ void close_endpoint(struct endpoint *endpoint) {
   close(endpoint->file);
   endpoint->file = -1;
   endpoint->watched = 0;
+}
+
+int listen_at(const char *path, unsigned mode) {
+  struct sockaddr_un address = {.sun_family = AF_UNIX};
+  if (strlen(path) >= sizeof address.sun_path) {
+    errno = ENAMETOOLONG;
+    return -1;
+  }
+  strcpy(address.sun_path, path);
+  unlink(path);
+  const int file = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  const bool is_bound = file >= 0 && bind(file, (struct sockaddr *)&address, sizeof address) == 0;
+  return is_bound && chmod(path, mode) == 0 && listen(file, 4096) == 0 ? file : -1;
 }
 
 int endpoints_wait(struct epoll_event *events, int most, int timeout) { return epoll_wait(epoll, events, most, timeout); }

@@ -24,6 +24,9 @@ bool endpoints_begin(void);
 void watch(struct endpoint *endpoint, uint32_t events);
 void close_endpoint(struct endpoint *endpoint);
 
+/* Replaces the file at `path` with a listening socket. Returns its descriptor, or -1 with errno set. */
+int listen_at(const char *path, unsigned mode);
+
 /* Waits up to `timeout` ms (-1: no limit). Returns the number of events, or -1. Each event's data.ptr is its endpoint. */
 int endpoints_wait(struct epoll_event *events, int most, int timeout);
 

@@ -24,6 +24,8 @@ static bool divided, has_memory_controller;
 /* These are 0 on a machine without limits for users. */
 static unsigned long long memory_limit, process_limit;
 
+#define AGENT_UNIT "/provision-agent.service"
+#define JOBS_UNIT "/provision-jobs.service"
 #define IDLE_MOST 64
 #define KILL_PASSES_MOST 100
 
@@ -70,12 +72,12 @@ static bool mount_beside_v1(void) {
   return (mkdir(path, 0755) == 0 || errno == EEXIST) && mount("cgroup2", path, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) == 0;
 }
 
-/* Returns true if systemd has delegated this cgroup to us. The agent's own service is recognized by its name, because old systemd
- * versions do not set the trusted.delegate attribute on it. */
+/* Returns true if systemd has delegated this cgroup to us. Our own services are recognized by their names, because old systemd
+ * versions do not set the trusted.delegate attribute on them. */
 static bool is_delegated(const char *path) {
   char mark[8] = "";
   const char *name = strrchr(path, '/');
-  if (name != NULL && strcmp(name, "/provision-agent.service") == 0) return true;
+  if (name != NULL && (strcmp(name, AGENT_UNIT) == 0 || strcmp(name, JOBS_UNIT) == 0)) return true;
   return getxattr(path, "trusted.delegate", mark, sizeof mark - 1) > 0 && mark[0] == '1';
 }
 
@@ -190,6 +192,16 @@ static bool set_up_base(void) {
   return true;
 }
 
+/* Moves mexecd from the agent's service to the one for jobs, if that runs. systemd kills all that is left in a service when it restarts. */
+static void join_jobs_unit(void) {
+  char unit[sizeof parent], own[PATH_MAX];
+  const char *name = strrchr(parent, '/');
+  if (strcmp(name, AGENT_UNIT) != 0) return;
+  snprintf(unit, sizeof unit, "%.*s" JOBS_UNIT, (int)(name - parent), parent);
+  snprintf(own, sizeof own, "%s/agent", unit);
+  if ((mkdir(own, 0755) == 0 || errno == EEXIST) && write_to(own, "cgroup.procs", "0")) strcpy(parent, unit);
+}
+
 const char *groups_begin(char *fault, size_t length) {
   if (!find_parent() && !(mount_beside_v1() && find_parent())) {
     snprintf(fault, length, "cgroup v2 is not mounted");
@@ -200,6 +212,7 @@ const char *groups_begin(char *fault, size_t length) {
   char above[sizeof parent];
   snprintf(above, sizeof above, "%.*s", (int)(slash - parent), parent);
   if (strcmp(slash, "/agent") == 0 && is_delegated(above)) *slash = '\0';
+  join_jobs_unit();
   remove_leftovers();
   snprintf(base, sizeof base, "%s/mexec.%d", parent, (int)getpid());
   if (!set_up_base()) {
@@ -226,8 +239,13 @@ struct limits_reached group_limits_reached(struct group *group) {
   return reached;
 }
 
+uint64_t group_processor(const struct group *group) {
+  const uint64_t total = number_in(group, "cpu.stat", "usage_usec ");
+  return total > group->processor_before ? total - group->processor_before : 0;
+}
+
 void group_usage(const struct group *group, uint64_t *processor, uint64_t *memory) {
-  *processor = number_in(group, "cpu.stat", "usage_usec ") - group->processor_before;
+  *processor = group_processor(group);
   /* The job's memory is its anonymous memory plus the tmpfs files that it added. memory.current is not used because it includes the page
    * cache, even pages read by earlier jobs in this cgroup. */
   const uint64_t shared = number_in(group, "memory.stat", "shmem ");
@@ -346,6 +364,12 @@ void group_return(struct group *group, uint64_t processor) {
     group->next = lingering;
     lingering = group;
   }
+}
+
+bool groups_shelter_jobs(void) {
+  char path[PATH_MAX];
+  snprintf(path, sizeof path, "%s/detached/cgroup.events", base);
+  return cgroup_number(path, "populated ") > 0;
 }
 
 void groups_end(void) {

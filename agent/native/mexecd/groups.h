@@ -29,6 +29,8 @@ bool group_has_session(const struct group *group, int session);
 void group_kill(struct group *group);
 /* Releases the group and kills any remaining processes. `processor` is the job's CPU time in µs. */
 void group_return(struct group *group, uint64_t processor);
+/* Returns the CPU time of the group's present job in µs. */
+uint64_t group_processor(const struct group *group);
 /* Returns the CPU time in µs and the memory in bytes, without page cache. The memory is 0 if the kernel does not account for it. */
 void group_usage(const struct group *group, uint64_t *processor, uint64_t *memory);
 
@@ -42,6 +44,9 @@ struct limits_reached group_limits_reached(struct group *group);
 
 /* Appends the path of the group's directory. */
 void group_add_path(const struct group *group, struct buffer *buffer);
+
+/* Returns true while a detached job that another job has submitted waits or runs here (agent/local/native.ts). */
+bool groups_shelter_jobs(void);
 
 /* Kills all jobs and removes all groups. */
 void groups_end(void);

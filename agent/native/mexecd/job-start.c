@@ -70,7 +70,7 @@ bool job_make_streams(struct job *job, const struct process *process, const stru
   }
   for (int i = 0; i < 2; i++) {
     const uint8_t null = i == 0 ? PROCESS_STDOUT_NULL : PROCESS_STDERR_NULL;
-    if (process->flags & (null | PROCESS_DETACHED)) continue;
+    if ((process->flags & (null | PROCESS_DETACHED)) && !(i == 1 && process->reports_start)) continue;
     if (i == 1 && (process->flags & PROCESS_STDERR_TO_STDOUT)) {
       streams[2] = streams[1];
       continue;

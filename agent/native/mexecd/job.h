@@ -46,8 +46,9 @@ struct job {
   bool ending;
   bool ended; /* only the flush remains before the exit is reported */
   struct job_files files;
-  char *output_file;  /* of a detached job; NULL for others */
-  struct owner owner; /* set only together with `output_file` */
+  bool is_kept;     /* a detached job that cannot move: it outlives the agent, and remains after its end until FRAME_FORGET */
+  bool is_reported; /* the exit of a kept job has been reported */
+  uint64_t processor; /* CPU time in µs, set with the report */
   struct migratable *migratable; /* state for moving the job to another node; NULL unless it was started with --migratable */
 };
 
@@ -77,10 +78,7 @@ void job_grant_output(struct job *job, const uint8_t *payload, size_t length);
 /* Handles a WINDOW frame: resizes the job's terminal. */
 void job_resize(const struct job *job, const uint8_t *payload, size_t length);
 
-/* Keeps the output file of a detached job, so that job_report_limits can append to it. */
-void job_remember_output(struct job *job, const struct process *process, const struct owner *owner);
-void job_forget_output(struct job *job);
-/* Sends a line to the job's standard error, or appends it to its output file. */
+/* Sends a line to the job's standard error. The agent appends it to the output file of a detached job. */
 void job_notify(const struct job *job, const char *text);
 /* Tells the user if the ended job has run out of memory or processes. */
 void job_report_limits(const struct job *job);

@@ -62,7 +62,6 @@ static void free_job(struct job *job) {
   close_endpoint(&job->out[1]);
   if (job->rest >= 0) close(job->rest);
   if (job->migratable != NULL) migratable_free(job);
-  job_forget_output(job);
   job_files_free(job);
   free(job->input.data);
   free(job);
@@ -131,11 +130,11 @@ void job_spawn(uint32_t id, uint8_t *payload, size_t length, pid_t first_pid) {
   }
   struct job *job = new_job(id);
   job->is_task = !migratable && (process.flags & PROCESS_TASK) != 0;
+  job->is_kept = process.reports_start = !migratable && (process.flags & PROCESS_DETACHED) != 0;
   job->is_recipe = process.arguments[1] != NULL && strcmp(process.arguments[1], WATCH_MODE) == 0;
   const bool started = job_files_refresh(job, process.directory, &process.gate) &&
                        (migratable ? migratable_start(job, &process, &owner, first_pid) : job_start(job, &process, &owner));
-  if (started) job_remember_output(job, &process, &owner);
-  else refuse(id, "cannot start the job");
+  if (!started) refuse(id, "cannot start the job");
   if (process.gate != 0) close(process.gate);
   process_free(&process);
   if (!started) {
@@ -148,22 +147,27 @@ void job_spawn(uint32_t id, uint8_t *payload, size_t length, pid_t first_pid) {
   job_write_input(job);
 }
 
-static void report_exit(struct job *job) {
+static void tell_exit(const struct job *job) {
   struct buffer words = {0};
-  if (job->status == 0 && job->files.failed) job->status = W_EXITCODE(255, 0);
   const bool signalled = WIFSIGNALED(job->status);
-  const struct rusage *usage = &job->usage;
-  const uint64_t processor = (uint64_t)(usage->ru_utime.tv_sec + usage->ru_stime.tv_sec) * 1000000u +
-                             (uint64_t)(usage->ru_utime.tv_usec + usage->ru_stime.tv_usec);
   buffer_add8(&words, signalled);
   buffer_add8(&words, (uint8_t)(signalled ? WTERMSIG(job->status) : WEXITSTATUS(job->status)));
   buffer_add64(&words, job->consumed);
-  buffer_add64(&words, processor);
-  buffer_add64(&words, (uint64_t)usage->ru_maxrss);
+  buffer_add64(&words, job->processor);
+  buffer_add64(&words, (uint64_t)job->usage.ru_maxrss);
   job_report_limits(job);
   tell(FRAME_EXIT, job->id, buffer_bytes(&words), words.length);
   free(words.data);
-  remove_job(job, processor);
+}
+
+static void report_exit(struct job *job) {
+  if (job->status == 0 && job->files.failed) job->status = W_EXITCODE(255, 0);
+  /* wait4 omits the processes that the command has not waited for, such as those that a signal has killed together with it. */
+  job->processor = group_processor(job->group);
+  tell_exit(job);
+  job->is_reported = true;
+  if (job->is_kept) group_kill(job->group);
+  else remove_job(job, job->processor);
 }
 
 static void end_job(struct job *job) {
@@ -329,6 +333,10 @@ void job_take_frame(enum frame type, uint32_t id, const uint8_t *payload, size_t
     case FRAME_GRANT: job_grant_output(job, payload, length); return;
     case FRAME_CLOSED: close_output(job, payload, length); return;
     case FRAME_KILL: kill_job(job); return;
+    case FRAME_FORGET:
+      job->is_kept = false;
+      if (job->is_reported) remove_job(job, job->processor);
+      return;
     case FRAME_ASK_USAGE: tell_usage(job); return;
     case FRAME_HOLD:
       if (job->migratable != NULL) migratable_hold(job);
@@ -343,7 +351,36 @@ void job_take_frame(enum frame type, uint32_t id, const uint8_t *payload, size_t
 void job_serve(struct endpoint *endpoint, uint32_t events) {
   struct job *job = endpoint->owner;
   if (endpoint->place != PLACE_STDIN) {
-    if (!job_read_output(job, endpoint->place == PLACE_STDOUT ? 0 : 1)) finish(job);
+    if (job_read_output(job, endpoint->place == PLACE_STDOUT ? 0 : 1)) return;
+    if (job->is_kept) tell(FRAME_RUNNING, job->id, NULL, 0);
+    finish(job);
   } else if (events & EPOLLERR) job_input_refused(job);
   else job_write_input(job);
+}
+
+struct kept_jobs jobs_kept(void) {
+  struct kept_jobs kept = {0};
+  for (unsigned i = 0; i < BUCKETS; i++)
+    for (const struct job *job = jobs[i]; job != NULL; job = job->next)
+      if (job->is_kept) ++*(job->is_reported ? &kept.ended : &kept.running);
+  return kept;
+}
+
+void jobs_kill_unkept(void) {
+  for (unsigned i = 0; i < BUCKETS; i++)
+    for (struct job *job = jobs[i], *next; job != NULL; job = next) {
+      next = job->next;
+      if (!job->is_kept) kill_job(job);
+    }
+}
+
+uint32_t jobs_announce(void) {
+  uint32_t last = 0;
+  for (unsigned i = 0; i < BUCKETS; i++)
+    for (const struct job *job = jobs[i]; job != NULL; job = job->next) {
+      if (job->id > last) last = job->id;
+      if (job->is_kept) tell(FRAME_RUNNING, job->id, NULL, 0);
+      if (job->is_reported) tell_exit(job);
+    }
+  return last;
 }

@@ -21,4 +21,11 @@ void jobs_reap(void);
 /* Kills jobs whose output stays open after their command has exited. Returns the ms until the next call is due, or -1. */
 int jobs_check_ending(void);
 
+/* Detached jobs outlive the agent, unless they are migratable. */
+struct kept_jobs { unsigned running, ended; };
+struct kept_jobs jobs_kept(void);
+void jobs_kill_unkept(void);
+/* Reports the kept jobs to a new agent. Returns the highest ID of any job. */
+uint32_t jobs_announce(void);
+
 #endif

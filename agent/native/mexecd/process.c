@@ -120,6 +120,8 @@ void process_set_terminal(const struct process *process, int terminal) {
   tcsetattr(terminal, TCSANOW, &modes);
 }
 
+static int start_errors = STDERR_FILENO;
+
 static _Noreturn void give_up(int status, const char *format, ...) {
   const int error = errno;
   char host[HOST_NAME_MAX + 1] = "?", text[PATH_MAX + 512];
@@ -128,7 +130,7 @@ static _Noreturn void give_up(int status, const char *format, ...) {
   va_start(arguments, format);
   vsnprintf(text, sizeof text, format, arguments);
   va_end(arguments);
-  dprintf(STDERR_FILENO, "mexec: %s: %s: %s\n", host, text, strerror(error));
+  dprintf(start_errors, "mexec: %s: %s: %s\n", host, text, strerror(error));
   _exit(status);
 }
 
@@ -260,6 +262,7 @@ static void execute(const struct process *process) {
 static void open_output(const struct process *process) {
   const int file = open(process->output, O_WRONLY | O_CREAT | O_APPEND, 0666);
   if (file < 0) give_up(255, "cannot write %s", process->output);
+  if (process->reports_start) start_errors = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 3);
   dup2(file, STDOUT_FILENO);
   dup2(file, STDERR_FILENO);
   if (file > STDERR_FILENO) close(file);

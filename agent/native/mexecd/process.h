@@ -23,6 +23,7 @@ struct process {
   const uint8_t *controls;
   const char *directory, *output;
   int gate; /* set by mexecd: a descriptor for process_pass_gate, or 0 */
+  bool reports_start; /* set by mexecd: the first standard error stays open until the exec, and gets the error of the start */
   /* NULL-terminated arrays that process_free releases. The strings point into the payload. */
   char **arguments, **environment;
 };

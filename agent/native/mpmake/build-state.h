@@ -29,6 +29,7 @@ struct build_setup {
 struct build_state {
   struct build_setup setup;
   char socket[80]; /* the abstract socket on which mpmake assigns slots */
+  char job[128];   /* the ID of the build, which is known before a line leaves; empty without one */
   bool any_architecture, force_remote;
   uint64_t input;                      /* the inode of mpmake's standard input */
   char shared[SHARED_LIST_BYTES];      /* the list of mpwatch/shared-list.h */

@@ -1,6 +1,7 @@
 /* Receives load reports from the local agent and calculates how many recipes may run on other nodes. */
 #define _GNU_SOURCE
 #include <errno.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +9,7 @@
 #include <unistd.h>
 
 #include "../client/client.h"
+#include "../client/own-job.h"
 #include "mpmake.h"
 
 /* Maximum number of recipes that run on other nodes at once, because each keeps a waiting process on this machine. */
@@ -15,12 +17,13 @@
 
 int view_begin(bool any_architecture, char **argv) {
   struct buffer request = {0}, words = {0};
-  char command[1024] = "mpmake";
+  char command[1024] = "mpmake", directory[PATH_MAX];
   const int file = connect_agent();
   if (file < 0) return -1;
   json_text(&request, "kind", "load");
   for (char **each = argv + 1; *each != NULL; each++) snprintf(command + strlen(command), sizeof command - strlen(command), " %s", *each);
   json_text(&request, "build", command);
+  if (getcwd(directory, sizeof directory) != NULL) json_text(&request, "directory", directory);
   json_flag(&request, "ownArchitecture", !any_architecture);
   buffer_add8(&request, '}');
   add_frame(&words, FRAME_REQUEST, buffer_bytes(&request), request.length);
@@ -59,6 +62,10 @@ void view_read(struct driver *driver) {
     const uint8_t *bytes = buffer_bytes(view);
     const size_t length = read32(bytes);
     if (view->length < HEADER_BYTES + length) return;
+    if (bytes[4] == FRAME_JOB) {
+      snprintf(driver->build->job, sizeof driver->build->job, "%.*s", (int)length, bytes + HEADER_BYTES);
+      own_job_set_id(driver->build->job);
+    }
     /* A drained node refuses the build. make may have started, and mpmake passes the signal on to it. */
     if (bytes[4] == FRAME_ERROR) {
       fprintf(stderr, "mpmake: %.*s\n", (int)length, (const char *)bytes + HEADER_BYTES);

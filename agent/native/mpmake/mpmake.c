@@ -22,8 +22,8 @@
 
 #include "../client/architecture.h"
 #include "../client/client.h"
+#include "../client/own-job.h"
 #include "../client/query.h"
-#include "../client/signals.h"
 #include "build-files.h"
 #include "make-arguments.h"
 #include "mpmake.h"
@@ -220,6 +220,8 @@ int mpmake_main(int argc, char **argv) {
     set_jobs(&arguments, slots->limit > 0 ? slots->limit : slots->here);
     become_make(arguments.words);
   }
+  driver.build = build;
+  own_job_begin();
   build->any_architecture = any_architecture;
   build->force_remote = options.force_remote;
   if (command != NULL) driver.tool_setup = &build->setup;
@@ -232,6 +234,5 @@ int mpmake_main(int argc, char **argv) {
   driver.summary.shows_progress = command == NULL && isatty(STDERR_FILENO) && (arguments.silent || !isatty(STDOUT_FILENO));
   const int status = run_build(&driver, command != NULL ? command : arguments.words);
   summary_end(&driver.summary, options.summary, options.force_remote);
-  if (WIFSIGNALED(status)) signals_die_by(WTERMSIG(status));
-  return WEXITSTATUS(status);
+  return own_job_end((struct job_end){.status = status});
 }

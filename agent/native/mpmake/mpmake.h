@@ -32,6 +32,7 @@ struct driver {
   struct running running[RUNNING_MOST];
   unsigned running_count;
   struct jobserver jobserver;
+  struct build_state *build;
   struct build_setup *tool_setup; /* NULL without --run */
   int listener, signals, agent;
   pid_t make;

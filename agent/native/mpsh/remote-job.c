@@ -16,6 +16,7 @@ int remote_job_run(const void *context) {
       .architecture = line->build->any_architecture ? "any" : NULL,
       .target = line->target[0] == '\0' ? NULL : line->target,
       .command = job->recipe->command[0] == '\0' ? "sh" : job->recipe->command,
+      .part_of = line->build->job[0] == '\0' ? NULL : line->build->job,
       .loss = job->loss,
       .recipe = true,
       .needs_locale = !job->recipe->compiles && !matches_any("/usr/lib/locale/any", getenv(IGNORE_VARIABLE)),

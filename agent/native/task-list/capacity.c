@@ -7,6 +7,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "../client/own-job.h"
+
 static void disconnect(struct capacity *capacity) {
   close(capacity->agent);
   capacity->agent = -1;
@@ -54,6 +56,7 @@ void capacity_read(struct capacity *capacity) {
       capacity->is_known = sscanf(text, "%u %127s", &capacity->tasks, capacity->home) == 2;
       machines_set_capacities(&capacity->machines, text);
     }
+    if (frame[4] == FRAME_JOB) own_job_set_id(text);
     if (frame[4] == FRAME_ERROR) snprintf(capacity->error, sizeof capacity->error, "%s", text);
     free(text);
     buffer_take(received, HEADER_BYTES + read32(frame));

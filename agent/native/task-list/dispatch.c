@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../client/own-job.h"
 #include "../client/signals.h"
 #include "../mexecd/endpoint.h"
 #include "failing-nodes.h"
@@ -23,8 +24,6 @@
 #define MAX_REFUSALS 3
 /* Interrupted tasks are killed after this time. */
 #define GRACE_MS 10000
-/* A task that has exceeded its time limit is killed this long after SIGTERM. */
-#define TIMEOUT_GRACE_MS 3000
 /* A worker that has not killed its task this much later is waiting for a file server, which only SIGKILL interrupts. */
 #define STUCK_MS 5000
 #define TICK_MS 250
@@ -95,6 +94,7 @@ static void start_task(struct loop *loop) {
   while (slot->worker != 0) slot++;
   struct run_options job = dispatch->job;
   job.loss = &loop->losses[slot - loop->slots];
+  job.part_of = own_job_id();
   job.retries = 0;
   job.verbose = false;
   /* A refused task may fit only on the machines that it has avoided. */

@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../client/own-job.h"
 #include "../client/run.h"
 #include "../client/signals.h"
 #include "../client/terminal.h"
@@ -121,8 +122,7 @@ static void copy_unread(struct shell *shell) {
 /* The task's output is a pipe, so that `>/dev/stderr` cannot truncate the log and a full disk fails the task. */
 int local_task_run(const struct run_options *options) {
   int ends[2];
-  /* The watcher must outlive this process, so it starts before this process adopts orphans. */
-  run_watch_memory();
+  memory_kills_begin();
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   if (pipe2(ends, O_CLOEXEC) != 0) worker_refuse(options->loss, "create a pipe");
   struct shell shell = {.pid = fork(), .output = ends[0], .exited_ms = -1, .loss = options->loss};
@@ -130,7 +130,7 @@ int local_task_run(const struct run_options *options) {
   if (shell.pid == 0) {
     dup2(ends[1], STDOUT_FILENO);
     dup2(ends[1], STDERR_FILENO);
-    if (options->environment != NULL) environ = options->environment;
+    own_job_export(options);
     execvp(options->arguments[0], options->arguments);
     say("cannot run %s: %s", options->arguments[0], strerror(errno));
     _exit(126);
@@ -150,6 +150,7 @@ int local_task_run(const struct run_options *options) {
   const bool is_finished = follow_shell(&shell);
   local_task_kill();
   copy_unread(&shell);
+  memory_kills_say();
   if (!is_finished) say("%s", TASK_BACKGROUND_NOTICE);
   if (!is_finished || options->loss->output_error != 0) return STATUS_FAILED;
   if (WIFSIGNALED(shell.status)) signals_die_by(WTERMSIG(shell.status));

@@ -6,10 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "../client/architecture.h"
-#include "../client/signals.h"
+#include "../client/detach.h"
+#include "../client/own-job.h"
 #include "../client/terminal.h"
 #include "stale.h"
 
@@ -83,16 +85,22 @@ int task_list_main(const struct list_options *list, const struct run_options *jo
   find_working_directory(job, dispatch.working_directory);
   /* An invalid range of nodes must be reported before --fresh discards any results. */
   const bool runs = dispatch.tasks.count > 0 && !list->dry_run;
-  if (runs) find_machines(&dispatch);
-  const struct journal_options journal = {.list = list->path, .output = job->output, .working_directory = dispatch.working_directory, .fresh = list->fresh, .dry_run = !runs};
+  if (runs) {
+    find_machines(&dispatch);
+    own_job_begin();
+  }
+  /* Without an agent, the tasks get the PID of the list as their ID. */
+  own_job_name();
+  const struct journal_options journal = {.list = list->path, .output = job->output != NULL ? detach_expand(job->output) : NULL, .working_directory = dispatch.working_directory, .fresh = list->fresh, .dry_run = !runs};
   journal_open(&dispatch.journal, &journal, &dispatch.tasks);
   count_earlier_results(&dispatch);
   if (!stale_check(&dispatch, !runs) && runs) {
     if (list->json) report_json(&dispatch.journal, &dispatch.tasks, &dispatch.capacity.machines, &dispatch.changes);
     return STATUS_FAILED;
   }
+  if (runs && list->detach && !(detach_prepare_list() && detach_redirect())) return STATUS_FAILED;
   if (runs) dispatch_tasks(&dispatch);
   print_results(&dispatch);
-  if (dispatch.stopped_by != 0) signals_die_by(dispatch.stopped_by);
+  if (dispatch.stopped_by != 0) return own_job_end((struct job_end){.status = W_EXITCODE(0, dispatch.stopped_by)});
   return dispatch.has_failed ? STATUS_FAILED : dispatch.progress.failed > 0 ? 1 : 0;
 }

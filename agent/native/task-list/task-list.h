@@ -16,7 +16,7 @@ struct list_options {
   int64_t timeout_ms; /* 0: no limit */
   unsigned jobs; /* 0: as many as the machines have cores */
   char **variables; /* the arguments of --env, NULL-terminated */
-  bool fresh, keep_finished, dry_run, json;
+  bool fresh, keep_finished, dry_run, json, detach;
 };
 
 /* Returns the exit status. Does not return if a signal has stopped the list. `job` holds the options for every task. */

@@ -246,7 +246,7 @@ export const stateFiles: readonly StateFile[] = [
 
 /** The files beside the API's socket. None is needed after a reboot. */
 export const runtimeFiles = {
-  sockets: ["agent.sock", "agent.ctl"],
+  sockets: ["agent.sock", "agent.sock.daemon", "agent.ctl"],
   links: ["native"],
   directories: ["slurm"],
 } as const;
@@ -271,9 +271,11 @@ export function programsLink({ socket }: Pick<HeadPaths, "socket">): string {
   return resolve(dirname(socket), runtimeFiles.links[0]);
 }
 
-/** Returns the file with the job records of the head's agent, and its draft. They belong to one boot of one machine. */
+/** Returns the files with the job records and the job IDs of the head's agent, and their drafts. They belong to one boot of one machine. */
 export function ledgerFiles({ socket }: Pick<HeadPaths, "socket">): string[] {
-  return ["", ".new"].map((suffix) => resolve(dirname(socket), `agent.sock.records${suffix}`));
+  return ["records", "records.new", "ids", "ids.new"].map((name) =>
+    resolve(dirname(socket), `agent.sock.${name}`),
+  );
 }
 
 /** The names beside the configuration file that the head reads. All are needed. */

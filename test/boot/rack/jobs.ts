@@ -36,10 +36,10 @@ export function testJobs(rack: BootLab): void {
     );
     const all = await asUser("n001", "mexec --all hostname");
     for (const name of names) assert.match(all, new RegExp(`^-+\n${name}\n-+\n${name}$`, "m"));
-    // With its own control group, which the job may not leave behind: systemd gave the agent's to it.
+    // With its own control group, which the job may not leave behind: systemd has delegated that of the jobs' service.
     assert.match(
       await asUser("n001", "mexec -n n002 cat /proc/self/cgroup"),
-      /^0::\/system\.slice\/provision-agent\.service\/mexec\.\d+\/\d+$/,
+      /^0::\/system\.slice\/provision-jobs\.service\/mexec\.\d+\/\d+$/,
     );
     // Files that it has read are no memory of a job's.
     const reads =

@@ -93,11 +93,13 @@ export function testLimits(rack: BootLab): void {
   longTest("a local job, a detached job and a flood of processes are explained too", {}, async () => {
     const local = await asBob(`cd /tmp && mexec sh -c '${greedy.memory}'`);
     assert.match(local.stderr, /^mexec: n001: out of memory/m);
-    expectSuccess(await asBob(`mexec -n n002 --detach sh -c '${greedy.memory}'`), ["mexec --detach"]);
+    expectSuccess(await asBob(`mexec -n n002 --detach --output greedy.out sh -c '${greedy.memory}'`), [
+      "mexec --detach",
+    ]);
     await waitFor("the output file has the notice", async () =>
-      (await on("n001", `cat /home/bob/mexec.out || true`)).startsWith("mexec: n002: out of memory"),
+      (await on("n001", `cat /home/bob/greedy.out || true`)).includes("on n002: out of memory"),
     );
-    assert.match(readFileSync(`${paths.home}/bob/mexec.out`, "utf8"), /MiB\n$/);
+    assert.match(readFileSync(`${paths.home}/bob/greedy.out`, "utf8"), /MiB\n$/);
     assert.match((await mexec("sh", "-c", greedy.processes)).stderr, /^mexec: n001: too many processes/m);
   });
 

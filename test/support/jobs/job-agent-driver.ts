@@ -130,6 +130,8 @@ serveJobs({
   place,
   learn: () => undefined,
   claim: () => ({ usedMiB: 0, end: () => undefined }),
+  hold: () => ({ usedMiB: 0, end: () => undefined }),
+  boot: 1,
   refusal: (uid) => (uid === 0 && !me.rootJobs ? "jobs of root are not run here" : undefined),
   shared: options.shared.map((path) => ({ path, location: path })),
   userName: (uid) => users.name(uid),

@@ -13,9 +13,9 @@ const text: CommandText = {
 
 mps --all lists the job IDs. Only root can move the jobs of other users. On a node, use mexec --migrate JOB [NODE]. Ctrl-C cancels the move, unless the job has already been handed over.`,
   examples: [
-    ["provision migrate n001:m4f2a9c", "move the job to the least loaded other node"],
-    ["provision migrate n001:m4f2a9c n003", "move it to n003"],
-    ["provision migrate n001:m4f2a9c n003 --dry-run", "check whether it can move to n003"],
+    ["provision migrate n001:tqz4k1-7", "move the job to the least loaded other node"],
+    ["provision migrate n001:tqz4k1-7 n003", "move it to n003"],
+    ["provision migrate n001:tqz4k1-7 n003 --dry-run", "check whether it can move to n003"],
   ],
   exitStatus: [
     "0  the job has moved, or already runs on that node",

@@ -42,7 +42,7 @@ const subjects: readonly (readonly [RegExp, string | undefined])[] = [
   [/^\/provision\/network\/|^\/etc\/(?:network|NetworkManager)\//, "network"],
   [/^\/etc\/provision\/bonds\.json$|\/provision-bond-guard-/, "network"],
   [/^\/etc\/fstab$/, "mounts"],
-  [/^\/usr\/(?:lib\/provision|bin)\/|\/provision-agent\.service\.d\//, "agent"],
+  [/^\/usr\/(?:lib\/provision|bin)\/|\/provision-(?:agent\.service\.d\/|jobs\.service$)/, "agent"],
   [/^\/etc\/systemd\/system\//, "services"],
   [/^/, "system files"],
 ];

@@ -11,6 +11,7 @@ import { type CpioEntry, newcArchive } from "../../../base/lib/cpio.ts";
 import { headServerFiles } from "./head-servers.ts";
 import { jobFileProtection } from "./job-files.ts";
 import { withKeptIncludes } from "./kept-includes.ts";
+import { jobUnitFiles } from "./job-unit.ts";
 import { limitFiles } from "./limits.ts";
 import { withBothHostKeys } from "./known-hosts.ts";
 import { libraryCacheFiles } from "./library-cache.ts";
@@ -113,8 +114,7 @@ export function overlayFiles(
     publicFile("/usr/lib/provision/mon.mjs", input.programs.mon),
     command("/usr/bin/mon", "/usr/lib/provision/mon.mjs"),
     ...(input.programs.mexec === undefined ? [] : nativeFiles(input.programs.mexec)),
-    // Systemd leaves the control groups below the agent's to it, and kills what is left in them when the agent ends.
-    textFile("/etc/systemd/system/provision-agent.service.d/jobs.conf", "[Service]\nDelegate=yes\n"),
+    ...jobUnitFiles,
     // PAM logs an error at every login if the image has no locale. This creates the file only if it is missing.
     textFile("/usr/lib/tmpfiles.d/provision-locale.conf", "f /etc/locale.conf - - - - LANG=C.UTF-8\\n\n"),
     ...localeFiles(input.settings),

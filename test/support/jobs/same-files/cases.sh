@@ -94,7 +94,7 @@ case_moved() {
     <"$pipes/in" >"$pipes/out" &
   {
     read -r _ <&4
-    job=$(mps --json | grep -oE "$HOSTNAME:m[0-9a-f]+")
+    job=$(mps --json | grep -oP '"id":"\K[^"]+(?=[^{]*"moves")')
     mexec --migrate "$job" "$node" >/dev/null
     echo >&3
     same "2 13 $node" "$(xargs <&4)"

@@ -4,9 +4,11 @@ import { runEverywhere } from "../../../../agent/jobs/everywhere.ts";
 import type { JobHome } from "../../../../agent/jobs/home.ts";
 import { decodeProcessSpec } from "../../../../agent/jobs/process-spec.ts";
 import { parseRunRequest } from "../../../../agent/jobs/run-request.ts";
-import type { JobListener, StartedPlace } from "../../../../agent/jobs/sending.ts";
+import type { JobListener } from "../../../../agent/jobs/job-port.ts";
+import type { StartedPlace } from "../../../../agent/jobs/sending.ts";
 import { frame } from "../../../../agent/local/frames.ts";
 import type { LocalConnection } from "../../../../agent/local/native.ts";
+import { testJobs } from "../../../support/jobs/submitted-jobs.ts";
 import { processBytes } from "./process-bytes.ts";
 
 test("of all nodes together no more is kept than one text can have, and each says what is left out", async () => {
@@ -46,7 +48,12 @@ test("of all nodes together no more is kept than one text can have, and each say
     {
       request,
       selection: { names, architecture: "any", runsAtHome: true },
-      job: { owner: caller, spec: decodeProcessSpec(bytes), bytes },
+      job: {
+        owner: caller,
+        spec: decodeProcessSpec(bytes),
+        bytes,
+        account: testJobs().untrackedAccount(connection),
+      },
     },
   );
   // With the names above them.

@@ -6,7 +6,7 @@ import { JobHome } from "../../../../agent/jobs/home.ts";
 import type { Placer } from "../../../../agent/jobs/placer.ts";
 import { type JobHost, noPlace } from "../../../../agent/jobs/host.ts";
 import type { Place } from "../../../../agent/jobs/sending.ts";
-import { SubmittedJobs } from "../../../../agent/jobs/submitted.ts";
+import { testJobs } from "../../../support/jobs/submitted-jobs.ts";
 import { frame, twoTexts } from "../../../../agent/local/frames.ts";
 import type { LocalConnection } from "../../../../agent/local/native.ts";
 import type { Channel } from "../../../../agent/peers/channel.ts";
@@ -53,12 +53,7 @@ function scene(place: Placer, take: (channel: Channel) => void, detached = false
     members: () => [],
     allMembers: () => [],
     isShared: () => true,
-    submitted: new SubmittedJobs({
-      node: () => "n001",
-      nextNumber: () => 1,
-      userName: String,
-      nowMs: Date.now,
-    }),
+    submitted: testJobs(),
     learn: () => undefined,
   });
   const { connection } = connectionOf();

@@ -5,6 +5,7 @@ import { JobHost } from "../../../../agent/jobs/host.ts";
 import { frame } from "../../../../agent/local/frames.ts";
 import type { Native } from "../../../../agent/local/native.ts";
 import { peerPair, testMember } from "../../../support/cluster/peer-pair.ts";
+import { testLedger } from "../../../support/jobs/submitted-jobs.ts";
 import { timeLimit } from "../../../support/general/time-limit.ts";
 import { processBytes } from "./process-bytes.ts";
 
@@ -17,7 +18,9 @@ function scene() {
   const native = {
     spawn: (_owner: object, _bytes: Uint8Array, listener: (type: number, payload: Buffer) => void) => {
       const number = listeners.push(listener);
+      if (_bytes[1] !== 0) queueMicrotask(() => listener(frame.running, Buffer.alloc(0)));
       return {
+        forget: () => undefined,
         send: (_type: number, payload: Uint8Array) => void given.push(payload.length),
         kill: () => void killed.push(number),
       };
@@ -26,6 +29,7 @@ function scene() {
   const host = new JobHost({
     node: () => "n002",
     native: () => native,
+    ledger: testLedger(),
     claim: () => ({ usedMiB: 0, end: () => undefined }),
     refusal: () => undefined,
     userName: String,

@@ -3,15 +3,16 @@ import { test } from "node:test";
 import { JobHome } from "../../../../agent/jobs/home.ts";
 import { JobHost } from "../../../../agent/jobs/host.ts";
 import { encodeJobHello, parseJobHello } from "../../../../agent/jobs/job-hello.ts";
+import { JobKilling } from "../../../../agent/jobs/killing.ts";
 import { JobListing } from "../../../../agent/jobs/listing.ts";
 import { decodeProcessSpec } from "../../../../agent/jobs/process-spec.ts";
-import { SubmittedJobs } from "../../../../agent/jobs/submitted.ts";
 import { frame, FrameError } from "../../../../agent/local/frames.ts";
 import type { LocalConnection, Native } from "../../../../agent/local/native.ts";
 import { answer } from "../../../../agent/local/server.ts";
 import type { Peers } from "../../../../agent/peers/channel.ts";
 import { noMigration } from "../../../support/jobs/no-migration.ts";
 import { peerPair, testMember } from "../../../support/cluster/peer-pair.ts";
+import { testJobs } from "../../../support/jobs/submitted-jobs.ts";
 import { processBytes } from "./process-bytes.ts";
 
 /** A user's connection, and what it was told. */
@@ -40,12 +41,7 @@ function listing(said: string) {
 
 function listingOf(peers: Peers, sleep: (ms: number) => Promise<unknown>) {
   return new JobListing({
-    submitted: new SubmittedJobs({
-      node: () => "n001",
-      nextNumber: () => 1,
-      userName: String,
-      nowMs: Date.now,
-    }),
+    submitted: testJobs(),
     migration: noMigration,
     node: () => "n001",
     host: { list: async () => [], signal: () => undefined } as unknown as JobHost,
@@ -86,7 +82,8 @@ test("mps waits longer for a member than an overloaded one needs for a TLS hands
 test("a job that is named by no text is none", async () => {
   for (const job of [{ toString: 1 }, null, 7, ["n001:1"]]) {
     const { told, connection } = caller();
-    await listing("[]").kill(connection, { kind: "kill", job, signal: { valueOf: 1 } });
+    const deps = { node: () => "n001", members: () => [], peers: { handle: () => undefined } };
+    await new JobKilling(deps, listing("[]")).kill(connection, { kind: "kill", job, signal: 15 });
     assert.match(told[0]?.text ?? "", /job .*not found/);
   }
 });
@@ -120,12 +117,7 @@ test("one connection has one job, however many it asks for", () => {
     members: () => [],
     allMembers: () => [],
     isShared: () => true,
-    submitted: new SubmittedJobs({
-      node: () => "n001",
-      nextNumber: () => 1,
-      userName: String,
-      nowMs: Date.now,
-    }),
+    submitted: testJobs(),
     learn: () => undefined,
   });
   const { connection } = caller();

@@ -3,32 +3,21 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { test, type TestContext } from "node:test";
 import { isAlive, type Process, readProcess, signalProcess } from "../../../../agent/jobs/processes.ts";
-import { SubmittedJobs } from "../../../../agent/jobs/submitted.ts";
-import { frame } from "../../../../agent/local/frames.ts";
+import { testJobs, testLedger } from "../../../support/jobs/submitted-jobs.ts";
 import type { LocalConnection } from "../../../../agent/local/native.ts";
 import { until } from "../../../support/general/until.ts";
 
 const uid = process.getuid?.() ?? 0;
 
-function connectionOf(pid: number, user = uid, sent: number[] = []): LocalConnection {
+function connectionOf(pid: number, user = uid): LocalConnection {
   return {
     caller: { pid, uid: user, gid: user, groups: [] },
     waiting: 0,
-    send: (type) => void sent.push(type),
+    send: () => undefined,
     hangUp: () => undefined,
     onFrame: () => undefined,
     onClose: () => undefined,
   };
-}
-
-function registry(): SubmittedJobs {
-  let last = 0;
-  return new SubmittedJobs({
-    node: () => "n001",
-    nextNumber: () => ++last,
-    userName: String,
-    nowMs: Date.now,
-  });
 }
 
 /** Starts a shell whose script prints a PID when it is ready. Returns the shell and that process. */
@@ -45,9 +34,9 @@ async function shell(t: TestContext, script: string): Promise<{ main: Process; o
 }
 
 /** Runs a process as a job at home, and returns its slot. */
-async function atHome(jobs: SubmittedJobs, pid: number, user = uid) {
+async function atHome(jobs, pid: number, user = uid) {
   const place = { usedMiB: 0, isFree: false, end: () => void (place.isFree = true) };
-  const ticket = jobs.create(connectionOf(pid, user), { command: ["sh"], detached: false });
+  const ticket = jobs.create(connectionOf(pid, user), { command: ["sh"], directory: "/" });
   const placer = jobs.tracking(async () => ({ kind: "home", place, why: () => [] }));
   await placer({ cores: 1, best: false, uid, home: "prefer", ticket }, new AbortController());
   jobs.runAtHome(ticket, place);
@@ -57,7 +46,7 @@ async function atHome(jobs: SubmittedJobs, pid: number, user = uid) {
 test("the memory of a job at home includes that of its children", async (t) => {
   const takes = `const taken = Buffer.alloc(64 << 20, 1); console.log(String(process.pid)); process.stdin.on("end", () => taken.length).resume();`;
   const { main } = await shell(t, `"$0" -e '${takes}'; true`);
-  const jobs = registry();
+  const jobs = testJobs();
   const place = await atHome(jobs, main.pid);
   jobs.measure();
   assert.ok(place.usedMiB >= 64 && place.usedMiB < 1024, `${place.usedMiB} MiB`);
@@ -66,7 +55,7 @@ test("the memory of a job at home includes that of its children", async (t) => {
 
 test("the slot of a job that has exited is free for the next one, even before its parent has waited for it", async (t) => {
   const { main, other } = await shell(t, "sleep 600 & echo $!; exec sleep 600");
-  const jobs = registry();
+  const jobs = testJobs();
   const place = await atHome(jobs, other.pid);
   process.kill(other.pid, "SIGKILL");
   // The loop blocks the timers, so only the next placement can free the slot.
@@ -77,14 +66,13 @@ test("the slot of a job that has exited is free for the next one, even before it
 
 for (const [child, script] of Object.entries({
   "a child in another session": "setsid sleep 600 & echo $!; wait",
-  "an orphan": "echo $(sleep 600 >/dev/null & echo $!); exec sleep 600",
-  "a child that ignores the signal": `sh -c 'trap "" TERM; echo $$; exec sleep 600' & wait`,
+  "a child that ignores the signal": `sleep 600 & first=$!; sh -c 'trap "" TERM; echo $$; exec sleep 600' & wait $first`,
 })) {
   test(`stopping a job at home also stops ${child}`, async (t) => {
     const { main, other } = await shell(t, script);
-    const jobs = registry();
+    const jobs = testJobs();
     await atHome(jobs, main.pid);
-    assert.equal(jobs.signal(1, 15, uid), undefined);
+    assert.equal(jobs.signal("n001:1", 15, uid), undefined);
     await until("both have exited", () => !isAlive(main) && !isAlive(other));
     assert.deepEqual(jobs.list(), []);
   });
@@ -92,35 +80,34 @@ for (const [child, script] of Object.entries({
 
 test("no signal reaches another user's job, another user's process or a reused PID", async (t) => {
   const { main } = await shell(t, "echo $$; exec sleep 600");
-  const jobs = registry();
+  const jobs = testJobs();
   await atHome(jobs, main.pid, uid + 1);
-  assert.match(jobs.signal(1, 9, uid + 2) ?? "", /belongs to another user/);
-  assert.match(jobs.signal(1, 9, uid + 1) ?? "", /now runs as another user/);
+  assert.match(jobs.signal("n001:1", 9, uid + 2) ?? "", /belongs to another user/);
+  assert.match(jobs.signal("n001:1", 9, uid + 1) ?? "", /now runs as another user/);
   assert.equal(signalProcess({ ...main, start: main.start - 1 }, 9, uid), false);
   assert.ok(isAlive(main));
 });
 
-test("only the client of a job can report its detached child", async (t) => {
-  const { main, other } = await shell(t, "sleep 600 & echo $!; wait");
-  const jobs = registry();
-  await atHome(jobs, main.pid);
-  const sent: number[] = [];
-  for (const { pid } of [other, main])
-    jobs.detach(connectionOf(pid, uid, sent), { job: "n001:1", pid: other.pid });
-  assert.deepEqual(sent, [frame.error, frame.done]);
-  process.kill(main.pid, "SIGKILL");
-  await until("the client has exited", () => !isAlive(main));
-  assert.equal(jobs.list()[0]?.id, "n001:1");
+test("only its user can report the end of a job", async (t) => {
+  const { main } = await shell(t, "echo $$; exec sleep 600");
+  const ledger = testLedger();
+  const jobs = testJobs(ledger);
+  const place = await atHome(jobs, main.pid);
+  const report = { job: "n001:1", outcome: "exited", status: 3, cpuMicroseconds: 2e6, peakKiB: 1 };
+  jobs.report(connectionOf(main.pid, uid + 1), report);
+  assert.equal(place.isFree, false);
+  jobs.report(connectionOf(main.pid), report);
+  const { status, cpuSeconds, peakMemoryBytes } = ledger.entries()[0].job;
+  assert.deepEqual([place.isFree, status, cpuSeconds, peakMemoryBytes], [true, 3, 2, 1024]);
 });
 
-test("a build is listed while its connection is open, and only its own process is signalled", async (t) => {
+test("a build is listed until it has exited, and only its own process is signalled", async (t) => {
   const { main, other } = await shell(t, "sleep 600 & echo $!; wait");
-  const jobs = registry();
-  const unlist = jobs.addBuild(connectionOf(main.pid), "mpmake -k all");
+  const jobs = testJobs();
+  jobs.addBuild(connectionOf(main.pid), "mpmake -k all", {});
   assert.deepEqual(jobs.list()[0]?.command, ["mpmake", "-k", "all"]);
-  assert.equal(jobs.signal(1, 15, uid), undefined);
+  assert.equal(jobs.signal("n001:1", 15, uid), undefined);
   await until("the build has exited", () => !isAlive(main));
   assert.ok(isAlive(other));
-  unlist();
-  assert.equal(jobs.has(1), false);
+  assert.deepEqual(jobs.list(), []);
 });

@@ -187,6 +187,7 @@ describe("files of a node", () => {
       "root 644 /usr/bin/mpmake",
       "root 644 /usr/bin/mpcc",
       "root 644 /usr/lib/provision/mpmake/sh",
+      "root 644 /usr/lib/systemd/system/provision-jobs.service",
       "root 644 /etc/systemd/system/provision-agent.service.d/jobs.conf",
       "root 644 /usr/lib/tmpfiles.d/provision-locale.conf",
       "root 644 /usr/lib/systemd/system/run-rootfsbase.mount.d/provision.conf",

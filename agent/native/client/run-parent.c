@@ -1,0 +1,178 @@
+/* Runs a command at home as a child of mexec, which so learns how it ends. To its caller, mexec behaves like the command. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <limits.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "../mexecd/endpoint.h"
+#include "../mexecd/process.h"
+#include "../task-list/local-task.h"
+#include "own-job.h"
+#include "run.h"
+#include "terminal.h"
+#include "witness.h"
+
+/* Only a command that runs this long gets a witness, so that short ones do not pay for it. The later checks are ever further apart. */
+#define FIRST_CHECK_MS 20
+
+struct command {
+  const struct run_options *options;
+  pid_t pid;
+  int status, start_error;
+  bool has_ended, timed_out, is_asked_to_stop;
+  bool is_shell_job; /* mexec leads a process group of its own on a terminal */
+  int64_t started_ms, check_ms, deadline_ms;
+};
+
+/* vfork is faster than fork, and lets the child return the error of its exec. */
+static void start(struct command *command, const sigset_t *mask, sighandler_t on_child) {
+  static volatile int error;
+  char **const arguments = command->options->arguments;
+  const pid_t parent = getpid(), pid = vfork();
+  if (pid == 0) {
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (getppid() != parent) _exit(STATUS_FAILED);
+    if (command->options->detach) setsid();
+    signal(SIGCHLD, on_child);
+    sigprocmask(SIG_SETMASK, mask, NULL);
+    execvp(arguments[0], arguments);
+    error = errno;
+    _exit(errno == ENOENT ? 127 : 126);
+  }
+  command->pid = pid;
+  command->start_error = pid < 0 ? errno : error;
+}
+
+static bool has_own_group(const struct command *command) { return getpgid(command->pid) == command->pid; }
+
+/* A program such as timeout creates a process group. Without mexec it would lead the shell's job already, and keep the terminal. */
+static void pass_terminal(const struct command *command) {
+  if (!command->is_shell_job || !has_own_group(command) || !terminal_is_ours()) return;
+  if (tcsetpgrp(STDIN_FILENO, command->pid) == 0) kill(-command->pid, SIGCONT);
+}
+
+static void pass_signal(struct command *command, const siginfo_t *signal) {
+  const int number = signal->si_signo;
+  const bool is_for_group = witness_has_seen(signal);
+  if (number == SIGTSTP || number == SIGCONT) command->is_asked_to_stop = number == SIGTSTP;
+  if (command->has_ended || signal->si_pid == command->pid) return;
+  if (number == SIGCONT) pass_terminal(command);
+  if (has_own_group(command)) kill(is_for_group || command->options->detach ? -command->pid : command->pid, number);
+  else if (!is_for_group) kill(command->pid, number);
+}
+
+/* Lets the shell see that its job has stopped. The sender of a SIGSTOP, such as a debugger, would continue only the command. */
+static void stop_too(const struct command *command, int number) {
+  sigset_t signals;
+  sigpending(&signals);
+  if (command->options->detach || sigismember(&signals, SIGCONT) || (number == SIGSTOP && !command->is_asked_to_stop)) return;
+  sigemptyset(&signals);
+  sigaddset(&signals, number);
+  raise(number);
+  sigprocmask(SIG_UNBLOCK, &signals, NULL);
+  sigprocmask(SIG_BLOCK, &signals, NULL);
+}
+
+/* Returns true if a child is left. */
+static bool reap_children(struct command *command) {
+  pid_t pid;
+  for (int status; (pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;) {
+    if (pid != command->pid || command->has_ended) continue;
+    command->has_ended = !WIFSTOPPED(status);
+    if (command->has_ended) command->status = status;
+    else stop_too(command, WSTOPSIG(status));
+  }
+  return pid == 0;
+}
+
+/* Reads a list of children before it signals them, because the list changes when one exits. */
+static void terminate_descendants(pid_t pid) {
+  char path[64];
+  struct buffer children = {0};
+  snprintf(path, sizeof path, "/proc/%d/task/%d/children", pid, pid);
+  FILE *list = fopen(path, "re");
+  for (int child; list != NULL && fscanf(list, "%d", &child) == 1;) buffer_add32(&children, (uint32_t)child);
+  if (list != NULL) fclose(list);
+  if (pid != getpid() && kill(pid, SIGTERM) == 0) kill(pid, SIGCONT);
+  for (size_t at = 0; at < children.length; at += 4) terminate_descendants((pid_t)read32(children.data + at));
+}
+
+static void check_times(struct command *command) {
+  const int64_t now = monotonic_ms();
+  if (now >= command->check_ms) {
+    if (command->check_ms == command->started_ms + FIRST_CHECK_MS) witness_start(command->options->arguments);
+    pass_terminal(command);
+    command->check_ms = command->is_shell_job ? 2 * now - command->started_ms : INT64_MAX;
+  }
+  if (now < command->deadline_ms) return;
+  if (command->timed_out) {
+    local_task_kill();
+    command->has_ended = true;
+    return;
+  }
+  witness_stop();
+  terminate_descendants(getpid());
+  command->timed_out = true;
+  command->check_ms = INT64_MAX;
+  command->deadline_ms = now + TIMEOUT_GRACE_MS;
+}
+
+/* After a timeout, it also waits for the command's other processes. */
+static void follow(struct command *command, const sigset_t *all) {
+  while (!command->has_ended || (command->timed_out && monotonic_ms() < command->deadline_ms && reap_children(command))) {
+    siginfo_t signal;
+    const int64_t until_ms = command->check_ms < command->deadline_ms ? command->check_ms : command->deadline_ms;
+    const int64_t left_ms = until_ms - monotonic_ms(), wait_ms = left_ms < 0 ? 0 : left_ms > INT_MAX ? INT_MAX : left_ms;
+    const int number = sigtimedwait(all, &signal, &(struct timespec){wait_ms / 1000, wait_ms % 1000 * 1000000});
+    if (number > 0 && number != SIGCHLD) pass_signal(command, &signal);
+    reap_children(command);
+    if (!command->has_ended) check_times(command);
+  }
+  if (command->timed_out) local_task_kill();
+  witness_stop();
+}
+
+/* The other end of a pipe must see when the command closes it. Standard error remains for messages, and a terminal for pass_terminal. */
+static void close_files(struct command *command) {
+  struct stat output;
+  const bool is_piped = fstat(STDOUT_FILENO, &output) == 0 && S_ISFIFO(output.st_mode);
+  command->is_shell_job = !is_piped && getpgrp() == getpid() && isatty(STDIN_FILENO);
+  if (!command->is_shell_job) close(STDIN_FILENO);
+  close(STDOUT_FILENO);
+  process_close_files(STDERR_FILENO + 1);
+}
+
+int run_as_parent(const struct run_options *options) {
+  struct command command = {.options = options};
+  char **const own_environment = environ, failure[PATH_MAX];
+  sigset_t all, mask;
+  sigfillset(&all);
+  sigprocmask(SIG_SETMASK, &all, &mask);
+  /* As the parent of the command's orphans, mexec keeps them within the reach of mkill and --timeout. */
+  prctl(PR_SET_CHILD_SUBREAPER, 1);
+  memory_kills_begin();
+  own_job_begin();
+  own_job_export(options);
+  start(&command, &mask, signal(SIGCHLD, SIG_DFL));
+  if (options->environment != NULL) environ = own_environment;
+  if (command.pid < 0) return own_job_refuse("cannot start a process: %s", strerror(command.start_error));
+  close_files(&command);
+  command.started_ms = monotonic_ms();
+  command.check_ms = options->detach ? INT64_MAX : command.started_ms + FIRST_CHECK_MS;
+  command.deadline_ms = options->timeout_ms > 0 ? command.started_ms + options->timeout_ms : INT64_MAX;
+  follow(&command, &all);
+  snprintf(failure, sizeof failure, "cannot run %s: %s", options->arguments[0], strerror(command.start_error));
+  const char *reason = command.start_error != 0 ? failure : memory_kills_notice();
+  /* The one line about a detached job's failure includes the reason. */
+  if (!options->detach || (command.status == 0 && !command.timed_out)) {
+    if (command.start_error != 0) say("%s", failure);
+    memory_kills_say();
+    if (command.timed_out) say("job %s timed out", own_job_name());
+  }
+  return own_job_end((struct job_end){.status = command.status, .timed_out = command.timed_out, .reason = reason});
+}

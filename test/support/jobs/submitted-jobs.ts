@@ -1,0 +1,31 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { SubmittedJobs } from "../../../agent/jobs/submitted.ts";
+import { JobLedger } from "../../../agent/records/ledger.ts";
+
+let place: string | undefined;
+let ledgers = 0;
+
+export function testLedger(node = "n001"): JobLedger {
+  if (place === undefined) {
+    const made = (place = mkdtempSync(join(tmpdir(), "ledgers-")));
+    process.once("exit", () => rmSync(made, { recursive: true, force: true }));
+  }
+  const file = join(place, `${(ledgers += 1)}`);
+  return new JobLedger({ file, node: () => node, userName: String, nowMs: () => 0, say: () => undefined });
+}
+
+/** The jobs of n001, whose IDs are n001:1, n001:2 and so on. */
+export function testJobs(ledger = testLedger()): SubmittedJobs {
+  let last = 0;
+  return new SubmittedJobs({
+    node: () => "n001",
+    nextId: () => `n001:${(last += 1)}`,
+    ledger,
+    hold: () => ({ usedMiB: 0, end: () => undefined }),
+    shelter: () => undefined,
+    userName: String,
+    nowMs: Date.now,
+  });
+}
