@@ -92,6 +92,7 @@ it("a job has its own session keyring and can read its user's keys", timeLimit(6
     say: console.error,
   });
   test.after(async () => await agent.stop());
+  await agent.ready;
   const run = async (uid: number, script: string): Promise<string> =>
     (await startJob(agent, ["/bin/sh", "-c", script], { ...root, uid, gid: uid }).ended).output;
   await run(nobody, "keyctl add user of-job secret @s; keyctl add user of-user known @u");

@@ -174,10 +174,11 @@ describe("a command on another node", () => {
   });
 
   it("runs locally instead if the working directory is not shared", async () => {
-    const here = await mexec(["-v", "sh", "-c", "echo $PPID"], { cwd: "/" });
+    const caller = "cut -d ' ' -f 4 /proc/$PPID/stat";
+    const here = await mexec(["-v", "sh", "-c", caller], { cwd: "/" });
     assert.equal(here.stdout, String(process.pid));
     assert.match(here.stderr, /running locally: \/ is not shared with other nodes/);
-    assert.equal((await mexec(["-C", "..", "sh", "-c", "echo $PPID"])).stdout, String(process.pid));
+    assert.equal((await mexec(["-C", "..", "sh", "-c", caller])).stdout, String(process.pid));
   });
 
   it("runs on all selected nodes with --all, and identical output is printed once", async () => {
