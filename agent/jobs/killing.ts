@@ -51,6 +51,18 @@ export class JobKilling {
     finish(connection, silent.length === 0 ? undefined : `no response from ${foldNames(silent)}`);
   }
 
+  /** Serves `drain --now`: signals the jobs that would end with this machine, wherever they run. */
+  async signalDependents(signal: number): Promise<void> {
+    const { node, members, submitted } = this.#deps;
+    const own = members().find(({ name }) => name === node());
+    const listed = (own && (await this.#listing.jobsOf(own))) ?? [];
+    const here = new Map(listed.flatMap((job) => (job.node === node() ? [[job.id, job]] : [])));
+    const ids = new Set([...submitted.attachedIds(), ...here.keys()]);
+    await Promise.all(
+      ids.values().map((job) => this.#signal({ job, signal, uid: 0 }, async () => here.get(job))),
+    );
+  }
+
   /** Asks the machine that the ID names, which knows most of its jobs, and then the one that lists the job. Returns the refusal. */
   async #signal(
     order: Order & { job: string },

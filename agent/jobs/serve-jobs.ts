@@ -67,6 +67,7 @@ export function serveJobs(deps: ServeJobsDeps): {
   host: JobHost;
   submitted: SubmittedJobs;
   admission: Admission;
+  killing: JobKilling;
   ledger: JobLedger;
 } {
   const { node, local, peers, members, allMembers, learn, say, nowMs, sleep } = deps;
@@ -178,5 +179,5 @@ export function serveJobs(deps: ServeJobsDeps): {
     else loaded.answer(channel, hello);
   });
   local.handle("migrate", (connection, request) => migration.load().migrate(connection, request));
-  return { admission, host, submitted, ledger };
+  return { admission, killing, host, submitted, ledger };
 }

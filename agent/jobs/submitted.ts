@@ -229,6 +229,11 @@ export class SubmittedJobs {
       .toArray().length;
   }
 
+  /** Returns the IDs of the jobs, builds and lists whose client runs on this machine. */
+  attachedIds(): string[] {
+    return [...this.#jobs].flatMap(([id, { origin }]) => (origin.detached ? [] : id));
+  }
+
   /** Returns what a process is if it is the first one of a job at home, a build or a list. */
   workOf(pid: number): "job" | "build" | undefined {
     const job = this.#jobs

@@ -1,3 +1,4 @@
+import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Asks } from "./asks.ts";
 import { architectureOfMember, canRun } from "../../common/architecture.ts";
@@ -10,6 +11,7 @@ import { GossipServer } from "../gossip/server.ts";
 import { BestSpeed, measuredAgainMs, measureSpeed } from "../gossip/speed.ts";
 import type { Admission } from "../jobs/admission.ts";
 import type { DetachedDeps } from "../jobs/detached-job.ts";
+import type { JobKilling } from "../jobs/killing.ts";
 import type { Placer } from "../jobs/placer.ts";
 import type { HeldPlace, PlaceClaim } from "../jobs/held-place.ts";
 import type { JobHost } from "../jobs/host.ts";
@@ -64,6 +66,9 @@ const usageMs = 1000;
  */
 const meetMost = 48;
 
+/** `drain --now` sends SIGKILL this long after SIGTERM, which lets a build or a list stop its own jobs. */
+const evictionGraceMs = 1000;
+
 /** Others get the processor between the turns of the speed's measurement. */
 const speedPauseMs = 20;
 
@@ -81,6 +86,7 @@ export class ClusterMember {
   readonly #host: JobHost;
   readonly #submitted: SubmittedJobs;
   readonly #admission: Admission;
+  readonly #killing: JobKilling;
   readonly #unsubscribe: () => void;
   #gossip: { server: GossipServer; boot: number } | undefined;
   #migration: Migration | undefined;
@@ -130,7 +136,7 @@ export class ClusterMember {
       isBackend: () => members.byId(own.id)?.serves === true,
     });
     const users = new UserNames();
-    const { admission, host, submitted, ledger } = serveJobs({
+    const { admission, killing, host, submitted, ledger } = serveJobs({
       node: () => members.byId(own.id)?.name ?? own.name,
       own: () => members.byId(own.id),
       local,
@@ -156,6 +162,7 @@ export class ClusterMember {
     const isHead = members.byId(own.id)?.role === "head";
     this.records = new RecordDelivery({ ledger, askHead: deps.askHead, isHead, nowMs: bootClockMs, say });
     this.#admission = admission;
+    this.#killing = killing;
     this.#host = host;
     this.#submitted = submitted;
     this.#rates = new RequestRateTable(peers, bootClockMs);
@@ -170,8 +177,11 @@ export class ClusterMember {
   }
 
   jobs(): JobsReport {
-    const closed = this.#deps.members.byId(this.#deps.own.id)?.closed !== undefined;
-    return { ...this.#placement.jobsReport(), own: this.#ownJobs() + this.#submitted.unplaced(), closed };
+    const member = this.#deps.members.byId(this.#deps.own.id);
+    // `drain --now` must not wait for the detached jobs on other nodes, which it leaves running.
+    const own =
+      this.#submitted.unplaced() + (member?.evicts === true ? this.#placement.ownRunning : this.#ownJobs());
+    return { ...this.#placement.jobsReport(), own, closed: member?.closed !== undefined };
   }
 
   #ownJobs(): number {
@@ -328,11 +338,20 @@ export class ClusterMember {
     this.#startGossip();
   }
 
-  /** A node that is drained at once does not wait for the jobs of others. */
+  /** A node that is drained at once ends its jobs instead of waiting for them. */
   #endUnwanted(): void {
     const own = this.#deps.members.byId(this.#deps.own.id);
     if (own?.evicts !== true) return;
     for (const jobs of [this.#host, this.#migration]) jobs?.endGuests(`${own.name} is drained`);
+    if (own.closed !== undefined) void this.#endOwn();
+  }
+
+  async #endOwn(): Promise<void> {
+    const { members, own } = this.#deps;
+    await this.#killing.signalDependents(constants.signals.SIGTERM);
+    await sleep(evictionGraceMs, undefined, { ref: false });
+    if (members.byId(own.id)?.evicts === true)
+      await this.#killing.signalDependents(constants.signals.SIGKILL);
   }
 
   /** Returns the members that have been seen and may be alive. */

@@ -151,6 +151,11 @@ export class Placement {
     this.#leaving = true;
   }
 
+  /** The number of jobs that were submitted here and run here. */
+  get ownRunning(): number {
+    return this.#reservations.own;
+  }
+
   get guests(): number {
     return this.#reservations.guests;
   }

@@ -162,7 +162,7 @@ it(
   async (t) => {
     const refusal = /n001 is drained \(bad fan\) and starts no new jobs/;
     t.after(async () => {
-      cluster.change(1, { drained: false, closed: undefined as never });
+      cluster.change(1, { drained: false, evicts: false, closed: undefined as never });
       await until("n001 takes jobs", async () => (await bash("mexec true")).exitCode === 0);
     });
     const list = `printf '%s\\n' '${gate()}' 'touch second' | mexec -n n001 -j 1 --list - -o drained 2>/dev/null`;
@@ -180,6 +180,29 @@ it(
       },
     );
     assert.equal(output, "nested\nsecond");
+  },
+);
+
+it(
+  "drain --now ends the jobs that depend on the node, and leaves detached ones elsewhere",
+  timeLimit(90),
+  async (t) => {
+    t.after(async () => {
+      cluster.change(1, { drained: false, evicts: false, closed: undefined as never });
+      await until("n001 takes jobs", async () => (await bash("mkill --mine; mexec true")).exitCode === 0);
+      await untilListed(0, 0);
+    });
+    const stubborn = "sh -c 'trap \"\" TERM; sleep 60'";
+    const away = (await bash("mexec -d -n n002 sleep 60")).stdout;
+    await until("the first job runs", async () => (await jobs())[0]?.state === "running");
+    const all = bash(
+      `mexec -d -n n001 ${stubborn}; mexec -d -n n002 true; mexec -n n001 ${stubborn} & mexec -n n002 true; wait`,
+    );
+    await untilListed(3, 2);
+    cluster.change(1, { drained: true, evicts: true, closed: {} });
+    await all;
+    await untilListed(1, 0);
+    assert.equal((await jobs())[0]?.id, away);
   },
 );
 
