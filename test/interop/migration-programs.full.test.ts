@@ -114,8 +114,10 @@ describe("a job with local input", timeLimit(300), () => {
     for (const node of ["n002", "n003"]) await on(node, `echo ${node} >/srv/late`);
     beforeStep(3, "page-server", "touch go; until [ -e opened ]; do sleep 0.02; done");
     const script =
-      "echo up; until [ -e go ]; do sleep 0.1; done; exec 5</srv/late; : >opened; cat - /dev/fd/5";
+      "echo up; until [ -e go ]; do sleep 0.1; done; exec 5<$(cat late.path); : >opened; cat - /dev/fd/5";
     writeFileSync(`${rack.cluster.shared}/late.sh`, script);
+    // mexec would find the path in the script itself.
+    writeFileSync(`${rack.cluster.shared}/late.path`, "/srv/late");
     const job = await start("sh", "late.sh");
     assert.match((await rack.migrate(job.id, "n003")).stderr, /\/srv\/late open, which is not the same/);
     await finish(job, "n002\n");
