@@ -18,6 +18,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
+import { orUndefined } from "../../common/errors.ts";
 import type { CertificateResponse, Membership } from "../../common/membership.ts";
 import { readIdentity } from "../../agent/peers/verify.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
@@ -100,6 +101,15 @@ function agentProcesses(): number[] {
       }
     })
     .map(Number);
+}
+
+/** Returns true if a process with this last argument waits for data on a Unix socket. */
+function isReading(argument: string): boolean {
+  const read = (pid: string, name: string) =>
+    orUndefined(() => readFileSync(`/proc/${pid}/${name}`, "utf8")) ?? "";
+  return readdirSync("/proc").some(
+    (pid) => read(pid, "cmdline").endsWith(`\0${argument}\0`) && read(pid, "wchan").startsWith("unix_stream"),
+  );
 }
 
 const knows = async (name: string): Promise<boolean> => {
@@ -194,6 +204,14 @@ describe("the head as a member of its cluster", timeLimit(120), () => {
   });
 
   it("starts its agent again when that is killed, as one of a newer boot, and the head serves on", async () => {
+    // The job is on a machine that the head does not watch, and mps waits for it through the restart.
+    const ended = jobReport({ id: "n001:awaited" });
+    const running = { ...ended, state: "running", outcome: undefined, handedTo: "standby" };
+    await ask("a", "/node/1/job-records", secret, { jobs: [running] });
+    const wait = run("mps", "--wait", ended.id);
+    await until("the request of mps", () => isReading("n001:awaited"));
+    // The agent answers in order, so the wait has begun when this returns.
+    await run("mps");
     const [first] = agentProcesses();
     assert.ok(first);
     process.kill(first, "SIGKILL");
@@ -201,6 +219,8 @@ describe("the head as a member of its cluster", timeLimit(120), () => {
     await until("another agent", () => agentProcesses().length > 1 && !agentProcesses().includes(first));
     await until("n001 alive again", () => knows("n001"));
     assert.equal((await run("mexec", "-n", "n001", "true")).exitCode, 0);
+    await ask("a", "/node/1/job-records", secret, { jobs: [ended] });
+    assert.equal((await wait).exitCode, 3);
   });
 });
 
