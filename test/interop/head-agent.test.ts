@@ -25,6 +25,7 @@ import type { StatusResponse } from "../../server/state/model/responses/head.ts"
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
 import type { ClusterFile } from "../support/cluster/cluster-driver.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { listFromHead } from "../support/head/head-socket.ts";
 import { createRack, type Rack } from "../support/network/netns.ts";
 import { scaled, timeLimit } from "../support/general/time-limit.ts";
 import { jobReport } from "../support/jobs/job-report.ts";
@@ -187,6 +188,17 @@ describe("the head as a member of its cluster", timeLimit(120), () => {
     const agent = await agentStatus();
     assert.deepEqual([agent?.state, agent?.detail], ["running", join(place, "agent.sock")]);
     assert.equal(statSync(join(place, "agent.ctl")).mode & 0o077, 0);
+  });
+
+  it("stores the records of its own agent's jobs", async () => {
+    await until("n001 alive", () => knows("n001"));
+    const ids: string[] = [];
+    for (const nodes of [[], ["-n", "n001"]])
+      ids.push((await run("mexec", ...nodes, "sh", "-c", "echo $MEXEC_JOB; exit 7")).stdout);
+    const statusOf = async (id: string) =>
+      (await listFromHead<{ status?: number }>(join(place, "api.sock"), `/api/v1/jobs?id=${id}`))[0]?.status;
+    for (const id of ids) await until(`the record of ${id}`, async () => (await statusOf(id)) === 7);
+    assert.equal((await run("mps", "--wait", ...ids)).exitCode, 1);
   });
 
   it("takes job records only with a node's credential, and gives them to its own agent", async () => {
