@@ -44,7 +44,7 @@ export class JobLedger {
   readonly #file: LedgerFile;
   readonly #entries = new Map<string, Entry>();
   readonly #unsaved = new Set<Entry>();
-  #timer: NodeJS.Timeout | undefined;
+  #isSaveDue = false;
 
   constructor(deps: LedgerDeps) {
     this.#deps = deps;
@@ -197,8 +197,10 @@ export class JobLedger {
 
   #saveLater(entry: Entry): void {
     this.#unsaved.add(entry);
-    this.#timer ??= setTimeout(() => {
-      this.#timer = undefined;
+    if (this.#isSaveDue) return;
+    this.#isSaveDue = true;
+    setTimeout(() => {
+      this.#isSaveDue = false;
       this.#trim();
       this.save();
     }, saveMs).unref();
