@@ -24,6 +24,7 @@ import { JobListing } from "./listing.ts";
 import { LostLines } from "./lost-lines.ts";
 import type { LazyMigration, Sharing } from "./migration.ts";
 import { comparePaths, listShared } from "./path-requests.ts";
+import { readProcess } from "./processes.ts";
 import { inSharedDirectory } from "./shared-placement.ts";
 import { SubmittedJobs } from "./submitted.ts";
 import { followList, type ListCluster } from "./task-lists.ts";
@@ -170,7 +171,14 @@ export function serveJobs(deps: ServeJobsDeps): {
   local.handle("kill", (connection, request) => killing.kill(connection, request));
   local.handle("kill-mine", (connection, request) => killing.killMine(connection, request));
   local.handle("ended", (connection, request) => listEnded(connection, request, search));
-  local.handle("wait", (connection, request) => waitForJobs(connection, request, { search, sleep }));
+  local.handle("wait", (connection, request) =>
+    waitForJobs(connection, request, {
+      search,
+      ledger,
+      sessionOf: (pid) => readProcess(pid)?.session,
+      sleep,
+    }),
+  );
   peers.handle("migration", (channel, hello, from) => migration.load().take(channel, hello, from));
   // A search for a job asks every node, and must not make them all load the code.
   peers.handle("migration-request", (channel, hello) => {

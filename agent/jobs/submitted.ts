@@ -34,6 +34,8 @@ export type SubmittedDeps = {
 export type Submission = Pick<JobOrigin, "command" | "wantsNotices"> &
   Pick<AccountOptions, "detached" | "migratable" | "all" | "timeoutMs" | "tty"> & {
     directory: string;
+    /** The default is `detached`. A list is watched like an attached job even if its user has left it. */
+    isInBackground?: boolean;
     /** It is set for a task or a recipe line. `of` is the ID of its list or build. */
     part?: { of: string | undefined };
   };
@@ -86,7 +88,7 @@ export class SubmittedJobs {
   /** Returns the ticket for a client's placement requests, and opens its record. */
   create(
     connection: LocalConnection,
-    { command, directory, wantsNotices, part, ...options }: Submission,
+    { command, directory, wantsNotices, part, isInBackground, ...options }: Submission,
   ): SubmittedJob {
     const { ledger, node, nextId, shelter } = this.#deps;
     const { pid, uid } = connection.caller;
@@ -101,7 +103,8 @@ export class SubmittedJobs {
     const job = this.#add({ uid, pid, command, detached, process, wantsNotices, hostedIn }, account);
     job.connection = connection;
     if (part !== undefined) return job;
-    ledger.open({ id, uid, command, directory, detached });
+    const session = (isInBackground ?? detached) ? process?.session : undefined;
+    ledger.open({ id, uid, command, directory, detached, session });
     if (detached) account.remember({ role: "client", process });
     this.#watch.add(job);
     return job;
@@ -197,7 +200,8 @@ export class SubmittedJobs {
     const command = commandLine.slice(0, commandLimit).split(" ");
     const directory = typeof request["directory"] === "string" ? request["directory"] : "";
     const known = request["resumes"] === true ? this.resume(connection) : undefined;
-    const job = known ?? this.create(connection, { command, directory });
+    const job =
+      known ?? this.create(connection, { command, directory, isInBackground: request["detach"] === true });
     job.role = "build";
     job.account.remember({ role: job.role, process: job.origin.process });
     connection.send(frame.job, job.account.id);

@@ -11,6 +11,8 @@ export type Entry = {
   isSent: boolean;
   /** What a restarted agent needs to find the job again. */
   resume?: unknown;
+  /** The session that has submitted a detached job, until `mps --wait` has returned its result. */
+  session?: number | undefined;
 };
 
 type Header = { boot: string | undefined };

@@ -21,7 +21,8 @@ export type LedgerDeps = {
   say: (line: string) => void;
 };
 
-export type NewJob = Pick<JobReport, "id" | "uid" | "command" | "directory" | "detached">;
+export type NewJob = Pick<JobReport, "id" | "uid" | "command" | "directory" | "detached"> &
+  Pick<Entry, "session">;
 
 export type JobUsage = Partial<Pick<RecordedJob, "cpuSeconds" | "peakMemoryBytes">>;
 
@@ -30,7 +31,7 @@ export type JobEnd = { outcome: JobOutcome } & Pick<RecordedJob, "status" | "sig
 /** The changes of attached jobs are saved together after this time. */
 const saveMs = 1000;
 
-/** The most records that stay after their job has ended or left: those that the head lacks, and those that it has. */
+/** The most records that stay after their job has ended or left: those that the head or `mps --wait` still needs, and the others. */
 const retained = { unsent: 5000, sent: 500 };
 
 /**
@@ -53,7 +54,7 @@ export class JobLedger {
   }
 
   /** Records a job that is submitted on this machine. It counts as waiting. A known job keeps its record. */
-  open({ id, uid, command, directory, detached }: NewJob): void {
+  open({ id, uid, command, directory, detached, session }: NewJob): void {
     if (this.#entries.has(id)) return;
     const job: JobReport = {
       id,
@@ -71,7 +72,7 @@ export class JobLedger {
       handovers: 0,
       detached,
     };
-    this.#put({ job, isSent: false });
+    this.#put({ job, isSent: false, session });
   }
 
   /** Records that the job, or a part of it, runs on a node. */
@@ -115,7 +116,12 @@ export class JobLedger {
     if (!isTicket(ticket)) return undefined;
     const job = shiftTimes(ticket, this.#deps.nowMs());
     const handovers = job.handovers + 1;
-    this.#put({ job: { ...job, ...this.#startedOn(job, this.#deps.node()), handovers }, isSent: false });
+    const { session } = this.#entries.get(job.id) ?? {};
+    this.#put({
+      job: { ...job, ...this.#startedOn(job, this.#deps.node()), handovers },
+      isSent: false,
+      session,
+    });
     return job.id;
   }
 
@@ -141,6 +147,18 @@ export class JobLedger {
       if (isHeld(job) && !keep(job, resume)) this.end(job.id, { outcome: "lost", reason });
   }
 
+  /** Returns the IDs of the detached jobs of a user's session whose results `mps --wait` has yet to return. */
+  unawaited(uid: number, session: number): string[] {
+    return this.entries().flatMap(({ job, ...entry }) =>
+      job.uid === uid && entry.session === session ? job.id : [],
+    );
+  }
+
+  setAwaited(uid: number, ids: readonly string[]): void {
+    for (const entry of ids.flatMap((id) => this.#entries.get(id) ?? []))
+      if (entry.job.uid === uid) this.#saveLater(Object.assign(entry, { session: undefined }));
+  }
+
   entries(): readonly Readonly<Entry>[] {
     return [...this.#entries.values()];
   }
@@ -163,7 +181,7 @@ export class JobLedger {
   #trim(): void {
     const { sent = [], unsent = [] } = Object.groupBy(
       this.#entries.values().filter(({ job }) => !isHeld(job)),
-      ({ isSent }) => (isSent ? "sent" : "unsent"),
+      ({ isSent, session }) => (isSent && session === undefined ? "sent" : "unsent"),
     );
     const dropped = [...excess(sent, retained.sent), ...excess(unsent, retained.unsent)];
     for (const { job } of dropped) this.#entries.delete(job.id);

@@ -4,10 +4,13 @@ import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import type { LocalRequest } from "../local/server.ts";
 import { finish, gapsIn, idsOf, jsonOf, sendNotes } from "./ended.ts";
+import type { JobLedger } from "./ledger.ts";
 import type { SearchResult, Found, RecordSearch } from "./search.ts";
 
 export type WaitDeps = {
   search: Pick<RecordSearch, "list" | "find">;
+  ledger: Pick<JobLedger, "unawaited" | "setAwaited">;
+  sessionOf: (pid: number) => number | undefined;
   sleep: (ms: number) => Promise<unknown>;
 };
 
@@ -32,7 +35,8 @@ export async function waitForJobs(
   wait.repeatWith(named);
   const ids = named.length > 0 ? named : await wait.openJobs();
   const jobs = ids && (await wait.ends(ids));
-  if (jobs === undefined) return;
+  if (ids === undefined || jobs === undefined) return;
+  deps.ledger.setAwaited(connection.caller.uid, ids);
   if (request["json"] === true) connection.send(frame.text, jsonOf(jobs));
   const failed = jobs.filter((job) => statusOf(job) !== 0);
   const [only] = jobs.length === 1 ? jobs : [];
@@ -69,10 +73,13 @@ class Wait {
     );
   }
 
-  /** Returns the IDs of the user's jobs that have not ended, without the one in which the client runs. */
+  /**
+   * Returns the IDs of the user's jobs that have not ended, without the one in which the client runs. The detached jobs of the client's
+   * session count even if they have ended, because a script would otherwise miss an early failure.
+   */
   async openJobs(): Promise<string[] | undefined> {
-    const { search } = this.#deps;
-    const { uid } = this.#connection.caller;
+    const { search, ledger, sessionOf } = this.#deps;
+    const { uid, pid } = this.#connection.caller;
     let listed = await search.list({ uid, kind: "open", all: false });
     while (listed.head === "away" && listed.silent.length > 0) {
       if (!this.#bearWith(["cannot list your jobs"], listed) || !(await this.#pause())) return undefined;
@@ -85,8 +92,12 @@ class Wait {
     const open = ids.filter(
       (id) => listed.jobs.get(id)?.heldBy !== undefined || jobs.get(id)?.state !== "ended",
     );
-    if (open.length > 0) this.repeatWith(open);
-    return open;
+    const submitted = ledger
+      .unawaited(uid, sessionOf(pid) ?? -1)
+      .filter((id) => id !== this.#request["ownJob"]);
+    const awaited = [...new Set([...submitted, ...open])];
+    if (awaited.length > 0) this.repeatWith(awaited);
+    return awaited;
   }
 
   /** Returns the records of the jobs when all have ended. */

@@ -103,6 +103,19 @@ describe("a detached job", timeLimit(120), () => {
     });
   }
 
+  it("fails the next mps --wait of its session, even if it has ended before", async () => {
+    writeFileSync(shared("failing"), "exit 5\n");
+    for (const [words, status] of [
+      ["-n n002 sh -c 'exit 3'", 3],
+      ["--list failing", 1],
+    ]) {
+      const script = `id=$(mexec -d ${words}); until mps --ended $id >/dev/null 2>&1; do sleep 0.05; done
+        mps --wait; echo $?; mps --wait; echo $?`;
+      writeFileSync(shared("script"), script);
+      assert.equal((await bash("setsid --wait sh script")).stdout.trim(), `${status}\n0`);
+    }
+  });
+
   it("expands %j and %% in --output, and never appends to a file by default", async () => {
     const id = await submit("-o 'x-%j-%%j-%d' echo one");
     await recordOf(id);

@@ -92,6 +92,8 @@ void detach_return(void) {
   caller = -1;
 }
 
+bool detach_has_begun(void) { return caller >= 0 || has_returned; }
+
 bool detach_has_returned(void) { return has_returned; }
 
 char *detach_expand(const char *pattern) {

@@ -9,6 +9,7 @@
 void detach_begin(char **arguments);
 /* Prints the job's ID, leaves the caller's session and lets the caller's process exit. Later calls do nothing. */
 void detach_return(void);
+bool detach_has_begun(void);
 bool detach_has_returned(void);
 
 /* Returns `pattern` with the job's ID for %j, and a percent sign for %%. */

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "../client/detach.h"
 #include "../client/own-job.h"
 
 static void disconnect(struct capacity *capacity) {
@@ -29,6 +30,7 @@ bool capacity_connect(struct capacity *capacity, const struct run_options *optio
   if (options->cores > 0) json_number(&request, "cores", options->cores);
   /* A drained node lets a running list finish. The option `task` is set after the first connection. */
   json_flag(&request, "resumes", options->task);
+  json_flag(&request, "detach", detach_has_begun());
   json_flag(&request, "migratable", options->migratable);
   buffer_add8(&request, '}');
   add_frame(&frame, FRAME_REQUEST, buffer_bytes(&request), request.length);

@@ -107,7 +107,7 @@ export async function recordsScene(t: TestContext, retained?: number) {
         };
         const connection = { caller: { uid }, send, hangUp: () => undefined };
         void (request.kind === "wait"
-          ? waitForJobs(connection, request, { search, sleep })
+          ? waitForJobs(connection, request, { search, ledger, sessionOf: () => 7, sleep })
           : listEnded(connection, request, search));
         return result;
       },

@@ -119,3 +119,24 @@ test("mps --wait believes a machine that has the job, and the head when that mac
   await pass(1000);
   assert.equal(result.status, 255);
 });
+
+test("mps --wait counts the early failure of its session's job once, also after a restart", async (t) => {
+  const { startAgent, stopAgent, pass } = await recordsScene(t);
+  const [before, n2] = [startAgent("n1"), startAgent("n2")];
+  for (const [status, session] of [
+    [3, 7],
+    [4, 8],
+  ]) {
+    const id = before.submit(status, { session });
+    handOver(id, before, n2, "n2");
+    n2.ledger.end(id, { outcome: "exited", status });
+  }
+  await pass(2000);
+  await stopAgent("n1");
+  const n1 = startAgent("n1");
+  for (const expected of [3, 0]) {
+    const result = n1.mps({ kind: "wait" });
+    await pass(1000);
+    assert.equal(result.status, expected, result.stderr);
+  }
+});
