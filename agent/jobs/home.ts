@@ -1,5 +1,6 @@
 import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
+import { parseJson } from "../../common/parse-json.ts";
 import { frame, FrameError, twoTexts } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { answer, type LocalRequest, refuse } from "../local/server.ts";
@@ -266,6 +267,10 @@ export class JobHome {
       if (ticket.role === "client")
         submitted.runAtHome(ticket, place?.kind === "home" ? place.place : undefined);
       connection.send(frame.home, twoTexts(reason, ticket.account.id));
+      connection.onFrame = (_type, bytes) =>
+        submitted.report(connection, Object(parseJson(bytes.toString())) as LocalRequest);
+      // The client reports the end on this connection, unless it runs a task.
+      if (ticket.account.options.part === undefined) return;
     } else {
       // mpmake has its own slots for recipe lines at home.
       if (place !== undefined) giveBack(place);

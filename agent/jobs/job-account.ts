@@ -28,6 +28,9 @@ type Start = (listener: JobListener) => Promise<JobPort | undefined>;
 /** A job whose client has gone gets this time to report its usage after SIGKILL. */
 const lastReportMs = 5000;
 
+/** The ledger is saved when a job has run this long, so that the job keeps its record and its slot if the agent is killed. */
+const saveMs = 20;
+
 /** Follows the runs of a job that was submitted here on the nodes, and keeps its record up to date. */
 export class JobAccount {
   readonly options: AccountOptions;
@@ -48,6 +51,7 @@ export class JobAccount {
   readonly #ports = new Set<JobPort>();
   #earlySignals: number[] = [];
   #resume: object = {};
+  #saveTimer: NodeJS.Timeout | undefined;
 
   constructor(options: AccountOptions) {
     this.options = options;
@@ -83,8 +87,8 @@ export class JobAccount {
     this.hasStarted = true;
     this.pending = undefined;
     this.options.ledger.start(this.recordId, node);
-    // Otherwise, the job would leave no record if the agent were killed within the next second.
-    if (this.options.part === undefined) this.options.ledger.save();
+    if (this.options.part === undefined)
+      this.#saveTimer ??= setTimeout(() => this.options.ledger.save(), saveMs).unref();
   }
 
   add({ cpuSeconds = 0, peakMemoryBytes = 0 }: JobUsage): void {
@@ -204,6 +208,7 @@ export class JobAccount {
 
   #close(): void {
     this.isOver = true;
+    clearTimeout(this.#saveTimer);
     this.onOver();
   }
 }

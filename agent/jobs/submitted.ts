@@ -213,7 +213,6 @@ export class SubmittedJobs {
     const { job: id } = request;
     const job = typeof id === "string" ? this.#jobs.get(id) : this.#jobOf(connection);
     const end = endOfReport(request);
-    connection.hangUp();
     if (end === undefined || job?.origin.uid !== connection.caller.uid) return;
     if (job.role === "client" && (job.placements > 0 || end.outcome !== "not-started")) return;
     job.account.add(end);

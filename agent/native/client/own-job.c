@@ -22,6 +22,7 @@
 static char name[128];
 static bool has_id;
 static pid_t reporter;
+static int connection = -1;
 /* A shell that has replaced itself with mexec leaves the figures of its own children. */
 static struct rusage inherited;
 
@@ -40,6 +41,14 @@ const char *own_job_name(void) {
 void own_job_export(const struct run_options *options) {
   if (options->environment != NULL) environ = options->environment;
   setenv(JOB_VARIABLE, own_job_name(), 1);
+}
+
+void own_job_keep_connection(int file) { connection = file; }
+
+void own_job_close_files(void) {
+  const int first = STDERR_FILENO + 1;
+  if (connection >= 0) connection = dup2(connection, first);
+  process_close_files(first + (connection >= 0));
 }
 
 bool await_agent(void) {
@@ -65,7 +74,9 @@ static bool send_report(struct job_end end, const struct rusage *usage) {
   if (end.reason != NULL) json_text(&request, "reason", end.reason);
   json_number(&request, "cpuMicroseconds", cpu_microseconds(usage) - cpu_microseconds(&inherited));
   if (usage->ru_maxrss > inherited.ru_maxrss) json_number(&request, "peakKiB", (uint64_t)usage->ru_maxrss);
-  return notify_agent(&request);
+  const int file = connection;
+  connection = -1;
+  return notify_agent(&request, file);
 }
 
 /* The caller must not wait for an agent that restarts, so a child delivers the report then. */

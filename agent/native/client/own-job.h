@@ -21,6 +21,11 @@ const char *own_job_name(void);
 /* Makes `environ` the environment of the job's command. */
 void own_job_export(const struct run_options *options);
 
+/* Passes a connection on which the agent awaits the report. That is faster than a new one. */
+void own_job_keep_connection(int file);
+/* Closes all descriptors above standard error but that connection. */
+void own_job_close_files(void);
+
 /* Starts to count what the children use. If the process exits without own_job_end, its exit status is reported. */
 void own_job_begin(void);
 /* Reports the end to the agent, and a failure to the output file of a detached job. Returns the exit status, or dies by the signal. */

@@ -34,23 +34,22 @@ static bool receive_text(int file, struct buffer *in, struct buffer *text) {
 }
 
 /* Returns the connection, or -1. */
-static int open_request(struct buffer *request) {
-  const int file = connect_agent();
+static int open_request(struct buffer *request, int file) {
   buffer_add8(request, '}');
-  const bool is_sent = file >= 0 && send_request(file, request);
+  const bool is_sent = (file >= 0 && send_request(file, request)) || ((file = connect_agent()) >= 0 && send_request(file, request));
   if (file >= 0 && !is_sent) close(file);
   free(request->data);
   return is_sent ? file : -1;
 }
 
-bool notify_agent(struct buffer *request) {
-  const int file = open_request(request);
+bool notify_agent(struct buffer *request, int file) {
+  file = open_request(request, file);
   return file >= 0 && close(file) == 0;
 }
 
 bool query_agent(struct buffer *request, struct buffer *text) {
   struct buffer in = {0};
-  const int file = open_request(request);
+  const int file = open_request(request, -1);
   const bool is_done = file >= 0 && receive_text(file, &in, text);
   if (file >= 0) close(file);
   free(in.data);

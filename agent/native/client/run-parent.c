@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "../mexecd/endpoint.h"
-#include "../mexecd/process.h"
 #include "../task-list/local-task.h"
 #include "own-job.h"
 #include "run.h"
@@ -144,7 +143,7 @@ static void close_files(struct command *command) {
   command->is_shell_job = !is_piped && getpgrp() == getpid() && isatty(STDIN_FILENO);
   if (!command->is_shell_job) close(STDIN_FILENO);
   close(STDOUT_FILENO);
-  process_close_files(STDERR_FILENO + 1);
+  own_job_close_files();
 }
 
 int run_as_parent(const struct run_options *options) {

@@ -178,7 +178,8 @@ int run_command(const struct run_options *options) {
       pump_once(&run);
     }
     drain_outputs(&run);
-    close(run.socket);
+    if (run.outcome == OUTCOME_HOME && !options->task && !options->recipe) own_job_keep_connection(run.socket);
+    else close(run.socket);
     if (run.started && options->detach) {
       detach_return();
       return 0;
