@@ -235,7 +235,7 @@ describe("an attached job", timeLimit(120), () => {
 describe("mexec behaves like its command at home", timeLimit(120), () => {
   it("and passes on only the signals that its process group has not got", async () => {
     // Real-time signals are queued, so a second one cannot be merged with the first.
-    const counter = `sigaction(40, POSIX::SigAction->new(sub { syswrite STDOUT, "got\\n" })); open F, ">counts"; sleep 1 while 1`;
+    const counter = `sigaction(40, POSIX::SigAction->new(sub { syswrite STDOUT, "got\\n" }, POSIX::SigSet->new(41))); open F, ">counts"; sleep 1 while 1`;
     const script = `set -m; mexec -n n001 perl -MPOSIX -e '${counter}' >got & ${gate("counts")}
       until pgrep -P $! job-witness >/dev/null; do sleep 0.05; done
       kill -40 %1; kill -41 $!; wait $!; echo $?`;
