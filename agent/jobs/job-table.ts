@@ -7,10 +7,11 @@ import type { JobRecord } from "./job-record.ts";
 /** A terminal shows at most this much of a command, because one wrapped compiler command can fill the screen. */
 const commandLength = 100;
 
-const migrationColumns: readonly Column<JobRecord>[] = [
-  { title: "NODE", value: ({ node }) => node },
-  { title: "MOVES", value: ({ moves }) => `${moves ?? "-"}`, optional: 4 },
-];
+const movesColumn: Column<JobRecord> = {
+  title: "MOVES",
+  value: ({ moves }) => `${moves ?? "-"}`,
+  optional: 4,
+};
 
 /** Returns what `mps` prints. With `width`, the table fits a terminal. */
 export function jobTable(jobs: readonly JobRecord[], nowMs: number, width?: number): string {
@@ -32,7 +33,8 @@ export function jobTable(jobs: readonly JobRecord[], nowMs: number, width?: numb
       value: ({ memoryBytes }) => (memoryBytes === 0 ? "-" : `${Math.ceil(memoryBytes / 2 ** 20)}M`),
       optional: 3,
     },
-    ...(jobs.some(({ moves }) => moves !== undefined) ? migrationColumns : []),
+    { title: "NODE", value: ({ state, node }) => (state === "waiting" ? "-" : node) },
+    ...(jobs.some(({ moves }) => moves !== undefined) ? [movesColumn] : []),
     {
       title: "COMMAND",
       value: ({ command }) => shorten(command.join(" "), width === undefined ? Infinity : commandLength),

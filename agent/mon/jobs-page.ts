@@ -42,7 +42,7 @@ export function drawJobs(
 function drawTable(canvas: Canvas, jobs: readonly Job[], nowMs: number): void {
   let x = 0;
   for (const { title, right, of } of columns) {
-    const texts = jobs.map((job) => of(job, nowMs).slice(0, 16));
+    const texts = jobs.map((job) => of(job, nowMs).slice(0, title === "JOB" ? Infinity : 16));
     const width = Math.max(title.length, ...texts.map((text) => text.length));
     const at = (text: string): number => (right === true ? x + width - text.length : x);
     canvas.put(at(title), 1, title, "b");

@@ -81,7 +81,7 @@ it("the tables of mps and mexec --why fit a terminal, and stay whole in a pipe",
     (await bash(`SHELL=/bin/sh script -qc 'stty cols ${width}; ${line}' /dev/null`)).stdout;
   const why = /NODE +COST +CPU +MEMORY +SERVING +RUNNABLE +FREE MB +SENT +AGE +RESPONSE/;
   const headers = {
-    mps: /JOB +USER +FROM +ELAPSED +CPU +MEMORY +COMMAND/,
+    mps: /JOB +USER +FROM +ELAPSED +CPU +MEMORY +NODE +COMMAND/,
     "mexec --why": why,
     "mexec --why --best true": why,
   };

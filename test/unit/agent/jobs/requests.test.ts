@@ -92,10 +92,10 @@ it("a list of jobs is a table, and none of a job's words reaches the terminal as
   assert.equal(
     jobTable([job, ...others], 3_601_000),
     [
-      "JOB       USER  FROM  ELAPSED   CPU      MEMORY  COMMAND",
-      "n003:117  anna  n001  1:00:00   1:15     2M      sh -c \\u001b[2J",
-      "n003:9    anna  n001  1:00:01   0.3s     -       sh -c \\u001b[2J",
-      "n004:1    anna  n001  1d 01:00  1:06:40  2M      sh -c \\u001b[2J",
+      "JOB       USER  FROM  ELAPSED   CPU      MEMORY  NODE  COMMAND",
+      "n003:117  anna  n001  1:00:00   1:15     2M      n003  sh -c \\u001b[2J",
+      "n003:9    anna  n001  1:00:01   0.3s     -       n003  sh -c \\u001b[2J",
+      "n004:1    anna  n001  1d 01:00  1:06:40  2M      n003  sh -c \\u001b[2J",
       "",
     ].join("\n"),
   );
