@@ -36,10 +36,10 @@ function listing(said: string) {
     channel.send(1, Buffer.from(said));
     channel.end();
   });
-  return listingOf(first, () => new Promise(() => undefined));
+  return listingOf(first);
 }
 
-function listingOf(peers: Peers, sleep: (ms: number) => Promise<unknown>) {
+function listingOf(peers: Peers) {
   return new JobListing({
     submitted: testJobs(),
     migration: noMigration,
@@ -48,7 +48,6 @@ function listingOf(peers: Peers, sleep: (ms: number) => Promise<unknown>) {
     peers,
     members: () => [testMember(1), testMember(2)],
     allMembers: () => [testMember(1), testMember(2)],
-    sleep,
     nowMs: () => 0,
   });
 }
@@ -65,18 +64,17 @@ test("a member whose list of jobs is none is named, and mps goes on", async () =
   }
 });
 
-test("a member that is dead is not waited for any longer than one that is silent", async () => {
+test("mps waits 10 s for a dead member, which an overloaded one may need for a TLS handshake", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
   const peers: Peers = { open: () => new Promise(() => undefined), handle: () => undefined };
   const { told, connection } = caller();
-  await listingOf(peers, () => Promise.resolve()).list(connection, { kind: "jobs" });
+  const listed = listingOf(peers).list(connection, { kind: "jobs" });
+  t.mock.timers.tick(9999);
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.deepEqual(told, []);
+  t.mock.timers.tick(1);
+  await listed;
   assert.equal(told[1]?.text, "mps: no response from n002\n");
-});
-
-test("mps waits longer for a member than an overloaded one needs for a TLS handshake", async () => {
-  const peers: Peers = { open: () => new Promise(() => undefined), handle: () => undefined };
-  const waits: number[] = [];
-  await listingOf(peers, async (ms) => waits.push(ms)).list(caller().connection, { kind: "jobs" });
-  assert.deepEqual(waits, [10_000]);
 });
 
 test("a job that is named by no text is none", async () => {
