@@ -52,6 +52,9 @@ const reconnectMs = 1500;
 /** A detached job that has been accepted keeps waiting this long while no node can take it, as during the restart of an agent. */
 const patience = { ms: 60_000, retryMs: 1000 };
 
+/** Each waiting job holds one of its user's 4,096 connections. A build, `mps`, `mkill` and the reports of ended jobs need the others. */
+const detachedWaiting = 2000;
+
 /** The most IDs that are kept for clients which have not submitted their job yet. */
 const promisedIds = 10_000;
 
@@ -358,8 +361,7 @@ export class SubmittedJobs {
     const timer = setTimeout(notice, noticeMs);
     if (job.origin.detached) {
       notice();
-      job.isAccepted = true;
-      job.connection?.send(frame.waiting, "");
+      this.#accept(job);
     }
     const count = (change: number): void => {
       job.waiting += change;
@@ -372,6 +374,19 @@ export class SubmittedJobs {
       clearTimeout(timer);
       count(-1);
     };
+  }
+
+  /** Lets the caller of a waiting detached job return. */
+  #accept(job: SubmittedJob): void {
+    const ahead = this.#jobs
+      .values()
+      .filter(
+        ({ origin, isAccepted, waiting }) => isAccepted && waiting > 0 && origin.uid === job.origin.uid,
+      );
+    job.isAccepted ||= ahead.toArray().length < detachedWaiting;
+    const note = `mexec: ${detachedWaiting} of your jobs wait already, so --detach returns only when this one has started\n`;
+    if (job.isAccepted) job.connection?.send(frame.waiting, "");
+    else job.connection?.send(frame.note, `${note}try: mexec --detach --list FILE\n`);
   }
 
   #hold(job: SubmittedJob, placed: Place): void {

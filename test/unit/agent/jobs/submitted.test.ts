@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { test, type TestContext } from "node:test";
 import { isAlive, type Process, readProcess, signalProcess } from "../../../../agent/jobs/processes.ts";
 import { testJobs, testLedger } from "../../../support/jobs/submitted-jobs.ts";
+import { frame } from "../../../../agent/local/frames.ts";
 import type { LocalConnection } from "../../../../agent/local/native.ts";
 import { until } from "../../../support/general/until.ts";
 
@@ -110,4 +111,21 @@ test("a build is listed until it has exited, and only its own process is signall
   await until("the build has exited", () => !isAlive(main));
   assert.ok(isAlive(other));
   assert.deepEqual(jobs.list(), []);
+});
+
+test("a loop of mexec --detach pauses before its waiting jobs have used up the user's connections", () => {
+  const jobs = testJobs();
+  const placer = jobs.tracking(async (_request, { waits }) => {
+    waits?.("waiting", false);
+    return await Promise.withResolvers<never>().promise;
+  });
+  const returnsAtOnce = (user: number): boolean => {
+    const sent: number[] = [];
+    const connection = { ...connectionOf(process.pid, user), send: (type: number) => void sent.push(type) };
+    const ticket = jobs.create(connection, { command: ["true"], directory: "/", detached: true });
+    void placer({ cores: 1, best: false, uid: user, home: "prefer", ticket }, new AbortController());
+    return sent.includes(frame.waiting);
+  };
+  assert.ok(Array.from({ length: 2000 }, () => returnsAtOnce(uid)).every(Boolean));
+  assert.deepEqual([returnsAtOnce(uid), returnsAtOnce(uid + 1)], [false, true]);
 });
