@@ -213,6 +213,16 @@ export class SubmittedJobs {
 
   /** Serves `end`, with which a client reports the end of its job at home, its build or its list, or that its job cannot start. */
   report(connection: LocalConnection, request: LocalRequest): void {
+    this.#recordEnd(connection, request);
+    if (request["confirm"] !== true) return;
+    // The client repeats its report to the next agent unless this one has saved it.
+    this.#deps.ledger.save();
+    // The job's files were written on this machine, so the reply needs no refresh.
+    connection.reportsJobs = false;
+    connection.send(frame.done, Uint8Array.of(0));
+  }
+
+  #recordEnd(connection: LocalConnection, request: LocalRequest): void {
     const { job: id } = request;
     const job = typeof id === "string" ? this.#jobs.get(id) : this.#jobOf(connection);
     const end = endOfReport(request);

@@ -15,6 +15,8 @@ export type LocalConnection = {
   hangUp: () => void;
   onFrame: (type: number, payload: Buffer) => void;
   onClose: () => void;
+  /** Makes mexecd refresh the shared directories before it passes a result to the client. */
+  reportsJobs?: boolean;
 };
 
 /** A process on this machine that mexecd has made. The last frame that it gets is `exit`, `error` where it came to nothing, or `lost` where mexecd ended. */
@@ -274,7 +276,6 @@ const resultFrames = new Set<number>([frame.exit, frame.lost, frame.error, frame
 
 export class Connection implements LocalConnection {
   readonly caller: Caller;
-  /** Makes mexecd refresh the shared directories before it passes a result to the client. */
   reportsJobs = false;
   runsJob = false;
   onFrame: LocalConnection["onFrame"] = () => undefined;

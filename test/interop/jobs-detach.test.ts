@@ -273,6 +273,27 @@ describe("mexec behaves like its command at home", timeLimit(120), () => {
 });
 
 it(
+  "a job at home keeps its status if the agent is killed before it has read the report",
+  timeLimit(120),
+  async () => {
+    const client = bash(
+      `mexec -n n001 sh -c 'sleep 0.1; echo $MEXEC_JOB >unread; ${gate("frozen")}; exit 7'`,
+    );
+    await until("it runs", () => existsSync(shared("unread")) && read("unread") !== "");
+    // The agent has saved the job by the time that it answers.
+    await listed();
+    void cluster.end(1, "SIGSTOP");
+    writeFileSync(shared("frozen"), "");
+    assert.equal((await client).exitCode, 7);
+    await cluster.end(1);
+    cluster.start(1, "/dev/null");
+    await cluster.knows(1, "1:alive 2:alive");
+    assert.equal(resultOf(await recordOf(read("unread").trim())), "exited 7");
+    await until("n002 runs a job", async () => (await bash("mexec -n n002 true")).exitCode === 0);
+  },
+);
+
+it(
   "detached jobs outlive the agents, and keep their IDs, slots, order and time limits",
   timeLimit(180),
   async () => {

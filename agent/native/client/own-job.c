@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../mexecd/endpoint.h"
 #include "../mexecd/process.h"
 #include "detach.h"
 #include "query.h"
@@ -18,10 +19,14 @@
 
 #define RECONNECT_MS 250
 #define AGENT_AWAY_MS 3600000
+/* An agent that exits can lose a report that it has been sent. A job that has run this long therefore waits for a confirmation. */
+#define CONFIRMED_FROM_MS 20
+#define CONFIRMATION_MS 1000
 
 static char name[128];
 static bool has_id;
 static pid_t reporter;
+static int64_t begun_ms;
 static int connection = -1;
 /* A shell that has replaced itself with mexec leaves the figures of its own children. */
 static struct rusage inherited;
@@ -74,9 +79,11 @@ static bool send_report(struct job_end end, const struct rusage *usage) {
   if (end.reason != NULL) json_text(&request, "reason", end.reason);
   json_number(&request, "cpuMicroseconds", cpu_microseconds(usage) - cpu_microseconds(&inherited));
   if (usage->ru_maxrss > inherited.ru_maxrss) json_number(&request, "peakKiB", (uint64_t)usage->ru_maxrss);
+  const bool confirms = has_id && begun_ms > 0 && monotonic_ms() - begun_ms >= CONFIRMED_FROM_MS;
+  json_flag(&request, "confirm", confirms);
   const int file = connection;
   connection = -1;
-  return notify_agent(&request, file);
+  return notify_agent(&request, file, confirms ? CONFIRMATION_MS : 0);
 }
 
 /* The caller must not wait for an agent that restarts, so a child delivers the report then. */
@@ -124,6 +131,7 @@ static void record_exit(int status, void *unused) {
 
 void own_job_begin(void) {
   reporter = getpid();
+  begun_ms = monotonic_ms();
   getrusage(RUSAGE_CHILDREN, &inherited);
   on_exit(record_exit, NULL);
 }

@@ -2,6 +2,7 @@
 #include "query.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -42,9 +43,15 @@ static int open_request(struct buffer *request, int file) {
   return is_sent ? file : -1;
 }
 
-bool notify_agent(struct buffer *request, int file) {
+bool notify_agent(struct buffer *request, int file, int reply_ms) {
   file = open_request(request, file);
-  return file >= 0 && close(file) == 0;
+  if (file < 0) return false;
+  struct buffer in = {0}, text = {0};
+  struct pollfd reply = {.fd = file, .events = POLLIN};
+  const bool is_delivered = reply_ms == 0 || (poll(&reply, 1, reply_ms) > 0 && receive_text(file, &in, &text));
+  free(in.data);
+  free(text.data);
+  return close(file) == 0 && is_delivered;
 }
 
 bool query_agent(struct buffer *request, struct buffer *text) {
