@@ -1,0 +1,129 @@
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { execa } from "execa";
+import { orUndefined } from "../../../common/errors.ts";
+import { readArchive } from "../../../server/testbed/simulate/overlay-archive.ts";
+import { createPrivateCgroup } from "../general/private-cgroup.ts";
+import { until } from "../general/until.ts";
+import { bootWithCurl } from "../netboot/node-requests.ts";
+import type { Rack } from "../network/netns.ts";
+
+export const memoryMiB = 2048;
+
+/**
+ * This script is a node's init. Its root consists of the overlay and the host's /usr, and it cannot change the host's kernel.
+ * The agent sees `$cores` cores, a constant amount of free memory, and the shared directory as an NFS mount.
+ */
+const init = String.raw`
+mount -t tmpfs -o mode=755 none root; cp -a overlay/. root; cd root
+mkdir -p .work .old proc sys dev tmp run/provision run/rootfsbase run/systemd/system run/systemd/units usr/bin ".$shared"
+for name in bin sbin lib lib64; do ln -s usr/$name $name; done
+for name in mexec mps mkill; do ln -sf /usr/lib/provision/mexec usr/bin/$name; done
+for name in systemctl journalctl; do ln -sf true usr/bin/$name; done
+: >etc/fstab; : >usr/lib/provision/node; hostname -F etc/hostname
+mount -t overlay -o lowerdir=/usr,upperdir=usr,workdir=.work none usr
+mount --bind "$runtime" usr/lib/provision/node; mount --bind "$shared" ".$shared"
+mount -t proc none proc; mount -o bind,ro proc/sys proc/sys; mount -t sysfs -o ro none sys; mount -t cgroup2 none sys/fs/cgroup
+mknod -m 666 dev/null c 1 3; mknod -m 666 dev/urandom c 1 9
+echo 0-$((cores - 1)) >run/online; mount --bind run/online sys/devices/system/cpu/online
+printf '%s: ${memoryMiB * 1024} kB\n' MemTotal MemFree MemAvailable >run/meminfo; mount --bind run/meminfo proc/meminfo
+pivot_root . .old; umount -l /.old; cd /
+{ cat /proc/self/mountinfo; echo "1 1 0:1 / $shared rw - nfs4 10.77.0.1:$shared rw"; } >/run/mountinfo
+while :; do
+  setpriv --bounding-set -sys_boot,-sys_module,-sys_time,-sys_rawio,-mknod sh -ec 'grep -v Cpus_allowed /proc/$$/status >/run/status
+    for name in mountinfo status; do mount --bind /run/$name /proc/$$/$name; done
+    exec /usr/lib/provision/node --no-warnings /usr/lib/provision/agent.mjs /etc/provision/agent.json /run/provision /.' || :
+  sleep 0.5
+done`;
+
+export type Process = { pid: number; argv: string[] };
+
+type Options = { name: string; cores: number; rack: Rack; directory: string; shared: string };
+
+/** A node in namespaces of its own. It runs the agent and the commands that the head sends to a booting machine. */
+export class Machine {
+  readonly name: string;
+  readonly cores: number;
+  log = "";
+  readonly #options: Options;
+  readonly #cgroup = createPrivateCgroup();
+  #initPid = 0;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.name = options.name;
+    this.cores = options.cores;
+  }
+
+  /** Put in front of a command, these words run it on the node. */
+  get enter(): string[] {
+    return [...this.#cgroup.enter, "nsenter", `--target=${this.#initPid}`, "--all"];
+  }
+
+  async powerOn(): Promise<void> {
+    const { name, cores, rack, directory, shared } = this.#options;
+    rmSync(directory, { recursive: true, force: true });
+    mkdirSync(join(directory, "root"), { recursive: true });
+    await this.#loadOverlay();
+    const network = `--net=/run/netns/${rack.client(name).namespace}`;
+    const namespaces = ["--mount", "--uts", "--ipc", "--pid", "--cgroup", "--fork", "--kill-child"];
+    const [file, ...args] = [...this.#cgroup.enter, "nsenter", network, "unshare", ...namespaces];
+    const env = { PATH: "/usr/sbin:/usr/bin", cores: `${cores}`, shared, runtime: process.execPath };
+    const options = { cwd: directory, env, extendEnv: false, reject: false, buffer: false, all: true };
+    const child = execa(file, [...args, "sh", "-ec", init], { ...options, stdin: "ignore" });
+    child.all.on("data", (text) => (this.log += text));
+    await until(`the agent of ${name}`, () => this.#agent() !== undefined);
+    this.#initPid = Number((await execa("pgrep", ["--parent", `${child.pid}`])).stdout);
+  }
+
+  async powerOff(): Promise<void> {
+    await this.#cgroup.kill();
+    await execa("find", [this.#cgroup.path, "-mindepth", "1", "-type", "d", "-delete"]);
+  }
+
+  /** Signals only the agent, and waits until init has started the next one. */
+  async restartAgent(signal: NodeJS.Signals): Promise<void> {
+    const old = this.#agent();
+    process.kill(old, signal);
+    await until(`the next agent of ${this.name}`, () => (this.#agent() ?? old) !== old);
+  }
+
+  /** Returns the processes in the node's control groups. A zombie has no arguments. */
+  processes(): Process[] {
+    const read = (file: string): string => orUndefined(() => readFileSync(file, "utf8")) ?? "";
+    return globSync(`${this.#cgroup.path}/**/cgroup.procs`)
+      .flatMap((file) => read(file).match(/\d+/g) ?? [])
+      .map((pid) => ({ pid: Number(pid), argv: read(`/proc/${pid}/cmdline`).split("\0") }));
+  }
+
+  async remove(): Promise<void> {
+    await this.powerOff();
+    await this.#cgroup.remove();
+  }
+
+  /** Returns the oldest process with the agent's arguments, because a child has them too until it executes its program. */
+  #agent(): number | undefined {
+    return this.processes().find(({ argv }) => argv[2] === "/usr/lib/provision/agent.mjs")?.pid;
+  }
+
+  async #loadOverlay(): Promise<void> {
+    const { name, rack, directory } = this.#options;
+    const host = rack.client(name);
+    const curl = async (...args: string[]) => (await rack.exec(host, ["curl", "-fsS", ...args])).stdout;
+    let script = "";
+    await until(`a boot script for ${name}`, async () => {
+      script = await curl(`http://10.77.0.1:8080/boot/${host.mac.replaceAll(":", "-")}/script.ipxe`);
+      return script.includes("/overlay");
+    });
+    const archive = join(directory, "archive");
+    const unpack = async (...args: string[]): Promise<void> => {
+      await curl(...args);
+      for (const { path, content, mode } of readArchive(readFileSync(archive))) {
+        const file = join(directory, "overlay", path.replace("/provision/root", ""));
+        mkdirSync(dirname(file), { recursive: true });
+        writeFileSync(file, content, { mode });
+      }
+    };
+    await bootWithCurl(unpack, script, archive);
+  }
+}
