@@ -10,17 +10,11 @@ export const stoppingSignals: ReadonlySet<number> = new Set([SIGHUP, SIGINT, SIG
 const graceMs = 1000;
 
 /**
- * Signals the descendants of `mexec`, which must survive to report the job's end. `others` are the processes of detached jobs that this
- * one has submitted. Returns the processes, or undefined if the command now runs as another user.
+ * Signals the descendants of `mexec`, which must survive to report the job's end. Returns the processes, or undefined if the command
+ * now runs as another user.
  */
-export function signalCommand(
-  mexec: Process,
-  signal: number,
-  uid: number,
-  others: readonly Process[],
-): Process[] | undefined {
-  const spared = new Set(others.map(({ pid }) => pid));
-  const [, ...descendants] = withDescendants([mexec], spared);
+export function signalCommand(mexec: Process, signal: number, uid: number): Process[] | undefined {
+  const [, ...descendants] = withDescendants([mexec]);
   // mexec passes the signal on if it has not started the command yet. It has stopped itself if the command has.
   const targets = descendants.length === 0 ? [mexec] : descendants;
   if (signal === SIGCONT) signalProcess(mexec, signal, uid);

@@ -5,6 +5,8 @@ import { listOrEmpty, readText } from "../lib/files.ts";
 
 export type Process = {
   pid: number;
+  /** True for the mexec of a detached job or list (agent/native/client/detach.c). */
+  isDetached: boolean;
   /** Ticks since boot. It distinguishes the process from later ones with its PID. */
   start: number;
   parent: number;
@@ -35,7 +37,16 @@ export function readProcess(pid: number): Process | undefined {
   // A process whose main thread has exited is shown as a zombie while its other threads run.
   if ((fields[0] === "Z" || fields[0] === "X") && field(20) <= 1) return undefined;
   const cpuSeconds = (field(14) + field(15) + field(16) + field(17)) / ticksPerSecond;
-  return { pid, start: field(22), parent: field(4), group: field(5), session: field(6), cpuSeconds };
+  const isDetached = text.startsWith(`${pid} (mexec-detached)`);
+  return {
+    pid,
+    isDetached,
+    start: field(22),
+    parent: field(4),
+    group: field(5),
+    session: field(6),
+    cpuSeconds,
+  };
 }
 
 export function isAlive({ pid, start }: Process): boolean {
@@ -54,8 +65,8 @@ export function ancestorsOf(process: Process): Process[] {
   return ancestors;
 }
 
-/** Returns the living processes among `roots` and all their descendants, parents first, without the branches of the PIDs in `except`. */
-export function withDescendants(roots: readonly Process[], except?: ReadonlySet<number>): Process[] {
+/** Returns the living processes among `roots` and all their descendants, parents first, without the detached jobs that they have submitted. */
+export function withDescendants(roots: readonly Process[]): Process[] {
   const found = new Map<number, Process>();
   for (const { pid, start } of roots) {
     const now = readProcess(pid);
@@ -65,7 +76,7 @@ export function withDescendants(roots: readonly Process[], except?: ReadonlySet<
     for (const thread of listOrEmpty(`/proc/${pid}/task`)) {
       for (const number of readText(`/proc/${pid}/task/${thread}/children`)?.match(/\d+/g) ?? []) {
         const child = readProcess(Number(number));
-        if (child?.parent === pid && except?.has(child.pid) !== true) found.set(child.pid, child);
+        if (child?.parent === pid && !child.isDetached) found.set(child.pid, child);
       }
     }
   }
@@ -93,6 +104,11 @@ export function signalProcess(target: Process, signal: number, uid: number): boo
   const [, real, saved] = /^Uid:\s+(\d+)\s+\d+\s+(\d+)/m.exec(statusOf(target.pid)) ?? [];
   if (Number(real) !== uid && Number(saved) !== uid) return false;
   return isAlive(target) && orUndefined(() => process.kill(target.pid, signal)) === true;
+}
+
+/** Returns true for a process in a migratable job or a container, which ends with the first process there. */
+export function hasPidNamespace(pid: number): boolean {
+  return /^NSpid:\t\d+\t/m.test(statusOf(pid));
 }
 
 /** Returns the control group of the job that mexecd has started and that contains this process, if there is one. */

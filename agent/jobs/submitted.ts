@@ -13,7 +13,7 @@ import { type AccountOptions, JobAccount } from "./job-account.ts";
 import { endOfReport, signalName } from "./job-end.ts";
 import type { JobRecord } from "./job-record.ts";
 import type { Placer } from "./placer.ts";
-import { isAlive, type Process, readProcess, signalProcess, usageOf } from "./processes.ts";
+import { hasPidNamespace, isAlive, type Process, readProcess, signalProcess, usageOf } from "./processes.ts";
 import type { Place } from "./sending.ts";
 import { type JobOrigin, type Role, SubmittedJob } from "./submitted-job.ts";
 
@@ -101,12 +101,13 @@ export class SubmittedJobs {
     const process = readProcess(pid);
     const whole = part && { part: { whole: this.#wholeOf(part.of, uid) } };
     const account = new JobAccount({ ...options, ...whole, id, ledger, node });
-    const hostedIn = detached && process !== undefined ? hostedParentOf(process) : undefined;
+    const isLeft = isInBackground ?? detached;
+    const hostedIn = isLeft && process !== undefined ? hostedParentOf(process) : undefined;
     if (hostedIn !== undefined) shelter(pid);
     const job = this.#add({ uid, pid, command, detached, process, wantsNotices, hostedIn }, account);
     job.connection = connection;
     if (part !== undefined) return job;
-    const session = (isInBackground ?? detached) ? process?.session : undefined;
+    const session = isLeft ? process?.session : undefined;
     ledger.open({ id, uid, command, directory, detached, session });
     if (detached) account.remember({ role: "client", process });
     this.#watch.add(job);
@@ -316,11 +317,8 @@ export class SubmittedJobs {
 
   #signalAtHome(job: SubmittedJob, process: Process, signal: number): string | undefined {
     const { uid } = job.origin;
-    const others = [...this.#jobs.values()].flatMap(({ origin }) =>
-      origin.detached && origin !== job.origin ? (origin.process ?? []) : [],
-    );
     this.#watch.measure(job);
-    const reached = signalCommand(process, signal, uid, others);
+    const reached = signalCommand(process, signal, uid);
     if (reached === undefined) return `job ${job.account.id} now runs as another user`;
     if (stoppingSignals.has(signal)) job.onEnd = () => killRemainingLater(reached, uid);
     return undefined;
@@ -388,6 +386,8 @@ export class SubmittedJobs {
 
   /** Lets the caller of a waiting detached job return. */
   #accept(job: SubmittedJob): void {
+    // The background mexec would be killed when its caller exits.
+    if (hasPidNamespace(job.origin.pid)) return;
     const ahead = this.#jobs
       .values()
       .filter(

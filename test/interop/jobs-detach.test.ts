@@ -152,6 +152,26 @@ describe("a detached job", timeLimit(120), () => {
     assert.deepEqual([resultOf(await recordOf(id)), outputOf(id)], ["exited 0", `${id}\n`]);
   });
 
+  it("outlives it also as a list or while it waits, however that job ends", async () => {
+    const held = `mexec -d -n n002 sh -c '${gate("freed")}'`;
+    writeFileSync(shared("held"), `${gate("freed")}\n`);
+    // The first job borrows the slot of its parent, and the second waits.
+    writeFileSync(shared("jobs"), `{ ${held}; ${held} "$1"; } >>inner-ids\n`);
+    writeFileSync(shared("inner"), "sh jobs; mexec -d -n n001 --list held -o held-%j >>inner-ids\n");
+    writeFileSync(shared("outer"), "sh inner\n");
+    await bash(`${held}; ${held}
+      mexec -n n001 --timeout ${scaled(1)} sh -c 'sh inner; sleep 600'
+      mexec -n n001 sh -c 'sh inner; mkill $MEXEC_JOB; sleep 600'
+      mexec -n n002 --now sh inner
+      mexec -n n001 --list outer`);
+    const migratable = bash("mexec --migratable --now -n n002 sh jobs last");
+    await until("its job waits", async () => (await listed()).some(({ command }) => command[3] === "last"));
+    writeFileSync(shared("freed"), "");
+    await migratable;
+    const { stdout } = await bash("mps --wait --json $(cat inner-ids)");
+    assert.deepEqual((JSON.parse(stdout) as RecordedJob[]).map(resultOf), Array(14).fill("exited 0"));
+  });
+
   it("can be migratable", async () => {
     for (const node of nodes) {
       const { stdout: id } = await bash(`mexec -d --migratable -n ${node} sleep 600`);
@@ -209,6 +229,12 @@ describe("an attached job", timeLimit(120), () => {
       assert.deepEqual(stdout.match(/MEXEC_JOB=.*/g), [`MEXEC_JOB=${record.id}`]);
       assert.match(stderr, /mexec: job \S+ timed out/);
     }
+  });
+
+  it("leaves the other children of its shell alone at its time limit", async () => {
+    const script = `trap "echo saved; exit" TERM; sleep 600 & wait`;
+    const { stdout } = await bash(`mexec -n n001 --timeout ${scaled(0.5)} sh -c '${script}' > >(cat)`);
+    assert.equal(stdout, "saved");
   });
 
   it("leaves a record with its CPU time if its mexec is killed", async () => {

@@ -20,6 +20,9 @@
 #include "terminal.h"
 #include "ties.h"
 
+/* The name of a process that has left its caller. agent/jobs/processes.ts knows it too. */
+#define BACKGROUND_NAME "mexec-detached"
+
 static int caller = -1; /* the pipe on which the caller's process waits */
 static bool has_returned;
 
@@ -79,6 +82,7 @@ void detach_return(void) {
   if (caller < 0) return;
   has_returned = true;
   prctl(PR_SET_PDEATHSIG, 0);
+  prctl(PR_SET_NAME, BACKGROUND_NAME);
   setsid();
   /* A caller that has stopped reading must not end the job. */
   const sighandler_t before = signal(SIGPIPE, SIG_IGN);
@@ -95,6 +99,16 @@ void detach_return(void) {
 bool detach_has_begun(void) { return caller >= 0 || has_returned; }
 
 bool detach_has_returned(void) { return has_returned; }
+
+bool detach_is_background(pid_t pid) {
+  char path[32], name[32] = "";
+  snprintf(path, sizeof path, "/proc/%d/comm", pid);
+  const int file = open(path, O_RDONLY | O_CLOEXEC);
+  if (file < 0) return false;
+  const bool is_read = read(file, name, sizeof name - 1) > 0;
+  close(file);
+  return is_read && strcmp(name, BACKGROUND_NAME "\n") == 0;
+}
 
 char *detach_expand(const char *pattern) {
   struct buffer text = {0};

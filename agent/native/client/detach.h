@@ -2,6 +2,8 @@
 #ifndef PROVISION_DETACH_H
 #define PROVISION_DETACH_H
 
+#include <sys/types.h>
+
 #include "client.h"
 
 /* Returns in the background process. It keeps the caller's streams and process group until detach_return, so that errors and Ctrl-C
@@ -11,6 +13,8 @@ void detach_begin(char **arguments);
 void detach_return(void);
 bool detach_has_begun(void);
 bool detach_has_returned(void);
+/* Returns true for the process of a detached job or list, which must outlive the job that has submitted it. It can be called in a signal handler. */
+bool detach_is_background(pid_t pid);
 
 /* Returns `pattern` with the job's ID for %j, and a percent sign for %%. */
 char *detach_expand(const char *pattern);

@@ -1,8 +1,11 @@
 /* Runs a command at home as a child of mexec, which so learns how it ends. To its caller, mexec behaves like the command. */
 #define _GNU_SOURCE
+#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
+#include <poll.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -11,6 +14,7 @@
 
 #include "../mexecd/endpoint.h"
 #include "../task-list/local-task.h"
+#include "detach.h"
 #include "own-job.h"
 #include "run.h"
 #include "terminal.h"
@@ -26,6 +30,7 @@ struct command {
   bool has_ended, timed_out, is_asked_to_stop;
   bool is_shell_job; /* mexec leads a process group of its own on a terminal */
   int64_t started_ms, check_ms, deadline_ms;
+  struct buffer inherited; /* the children of a shell that has replaced itself with mexec, such as the tee of `> >(tee log)` */
 };
 
 /* vfork is faster than fork, and lets the child return the error of its exec. */
@@ -77,8 +82,7 @@ static void stop_too(const struct command *command, int number) {
   sigprocmask(SIG_BLOCK, &signals, NULL);
 }
 
-/* Returns true if a child is left. */
-static bool reap_children(struct command *command) {
+static void reap_children(struct command *command) {
   pid_t pid;
   for (int status; (pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;) {
     if (pid != command->pid || command->has_ended) continue;
@@ -86,19 +90,40 @@ static bool reap_children(struct command *command) {
     if (command->has_ended) command->status = status;
     else stop_too(command, WSTOPSIG(status));
   }
-  return pid == 0;
 }
 
-/* Reads a list of children before it signals them, because the list changes when one exits. */
-static void terminate_descendants(pid_t pid) {
+static struct buffer children_of(pid_t pid) {
   char path[64];
   struct buffer children = {0};
-  snprintf(path, sizeof path, "/proc/%d/task/%d/children", pid, pid);
-  FILE *list = fopen(path, "re");
-  for (int child; list != NULL && fscanf(list, "%d", &child) == 1;) buffer_add32(&children, (uint32_t)child);
-  if (list != NULL) fclose(list);
-  if (pid != getpid() && kill(pid, SIGTERM) == 0) kill(pid, SIGCONT);
-  for (size_t at = 0; at < children.length; at += 4) terminate_descendants((pid_t)read32(children.data + at));
+  snprintf(path, sizeof path, "/proc/%d/task", pid);
+  DIR *threads = opendir(path);
+  for (const struct dirent *thread; threads != NULL && (thread = readdir(threads)) != NULL;) {
+    snprintf(path, sizeof path, "/proc/%d/task/%d/children", pid, atoi(thread->d_name));
+    FILE *list = fopen(path, "re");
+    for (pid_t child; list != NULL && fscanf(list, "%d", &child) == 1;) buffer_add(&children, &child, sizeof child);
+    if (list != NULL) fclose(list);
+  }
+  if (threads != NULL) closedir(threads);
+  return children;
+}
+
+static bool belongs_to_job(const struct command *command, pid_t pid) {
+  for (size_t i = 0; i < command->inherited.length / sizeof pid; i++)
+    if (((pid_t *)command->inherited.data)[i] == pid) return false;
+  return !detach_is_background(pid);
+}
+
+/* Signals `pid` and its descendants, and returns true if it has reached any. It first reads the children, because they move when their parent exits. */
+static bool signal_job(const struct command *command, pid_t pid, int number) {
+  const struct buffer children = children_of(pid);
+  bool has_reached = pid != getpid() && kill(pid, number) == 0;
+  if (has_reached && number == SIGTERM) kill(pid, SIGCONT);
+  for (size_t i = 0; i < children.length / sizeof pid; i++) {
+    const pid_t child = ((pid_t *)children.data)[i];
+    has_reached |= belongs_to_job(command, child) && signal_job(command, child, number);
+  }
+  free(children.data);
+  return has_reached;
 }
 
 static void check_times(struct command *command) {
@@ -108,14 +133,9 @@ static void check_times(struct command *command) {
     pass_terminal(command);
     command->check_ms = command->is_shell_job ? 2 * now - command->started_ms : INT64_MAX;
   }
-  if (now < command->deadline_ms) return;
-  if (command->timed_out) {
-    local_task_kill();
-    command->has_ended = true;
-    return;
-  }
+  if (now < command->deadline_ms || command->timed_out) return;
   witness_stop();
-  terminate_descendants(getpid());
+  signal_job(command, getpid(), SIGTERM);
   command->timed_out = true;
   command->check_ms = INT64_MAX;
   command->deadline_ms = now + TIMEOUT_GRACE_MS;
@@ -123,7 +143,7 @@ static void check_times(struct command *command) {
 
 /* After a timeout, it also waits for the command's other processes. */
 static void follow(struct command *command, const sigset_t *all) {
-  while (!command->has_ended || (command->timed_out && monotonic_ms() < command->deadline_ms && reap_children(command))) {
+  while (command->timed_out ? monotonic_ms() < command->deadline_ms && signal_job(command, getpid(), 0) : !command->has_ended) {
     siginfo_t signal;
     const int64_t until_ms = command->check_ms < command->deadline_ms ? command->check_ms : command->deadline_ms;
     const int64_t left_ms = until_ms - monotonic_ms(), wait_ms = left_ms < 0 ? 0 : left_ms > INT_MAX ? INT_MAX : left_ms;
@@ -132,7 +152,10 @@ static void follow(struct command *command, const sigset_t *all) {
     reap_children(command);
     if (!command->has_ended) check_times(command);
   }
-  if (command->timed_out) local_task_kill();
+  for (int pass = 0; command->timed_out && pass < KILL_PASSES && signal_job(command, getpid(), SIGKILL); pass++) {
+    poll(NULL, 0, KILL_PAUSE_MS);
+    reap_children(command);
+  }
   witness_stop();
 }
 
@@ -157,6 +180,7 @@ int run_as_parent(const struct run_options *options) {
   memory_kills_begin();
   own_job_begin();
   own_job_export(options);
+  if (options->timeout_ms > 0) command.inherited = children_of(getpid());
   start(&command, &mask, signal(SIGCHLD, SIG_DFL));
   if (options->environment != NULL) environ = own_environment;
   if (command.pid < 0) return own_job_refuse("cannot start a process: %s", strerror(command.start_error));

@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../client/detach.h"
 #include "../client/own-job.h"
 #include "../client/run.h"
 #include "../client/signals.h"
@@ -23,9 +24,6 @@
 
 /* After the shell has exited, its other processes have this long to finish their output. mexecd allows the same on a node. */
 #define LINGER_MS 1000
-/* Each pass kills one generation. The limit is for processes that cannot be killed, such as those of sudo. */
-#define KILL_PASSES 200
-#define KILL_PAUSE_MS 5
 
 struct shell {
   pid_t pid;
@@ -57,8 +55,10 @@ static bool find_process(bool (*visit)(pid_t pid)) {
 /* P_ALL tests whether there is any child. */
 static bool is_child(idtype_t type, pid_t pid) { return waitid(type, (id_t)pid, &(siginfo_t){0}, WEXITED | WNOHANG | WNOWAIT) == 0; }
 
+static bool is_own_child(pid_t pid) { return is_child(P_PID, pid) && !detach_is_background(pid); }
+
 static bool kill_if_child(pid_t pid) {
-  if (is_child(P_PID, pid)) kill(pid, SIGKILL);
+  if (is_own_child(pid)) kill(pid, SIGKILL);
   return false;
 }
 
@@ -68,7 +68,7 @@ static bool has_background_processes(void) { return is_child(P_ALL, 0) && find_p
 
 /* A signal to the process group would miss programs such as timeout, which create their own. */
 void local_task_kill(void) {
-  for (int pass = 0; pass < KILL_PASSES && is_child(P_ALL, 0); pass++) {
+  for (int pass = 0; pass < KILL_PASSES && is_child(P_ALL, 0) && find_process(is_own_child); pass++) {
     find_process(kill_if_child);
     poll(NULL, 0, KILL_PAUSE_MS);
     while (waitpid(-1, NULL, WNOHANG) > 0) continue;

@@ -48,6 +48,8 @@ static int create_log(const char *path) {
 
 static _Noreturn void work(struct run_options *options, const struct list_shell *shell, pid_t parent, const char *log, sigset_t mask) {
   setsid();
+  /* The name of a detached list would mark its tasks as jobs of their own. */
+  prctl(PR_SET_NAME, "mexec");
   signal(WORKER_KILL_SIGNAL, kill_task);
   prctl(PR_SET_PDEATHSIG, WORKER_KILL_SIGNAL);
   if (getppid() != parent) _exit(STATUS_FAILED);
