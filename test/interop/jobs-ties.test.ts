@@ -222,6 +222,7 @@ test("an ordinary script leaves the home node", async () => {
     "export PATH=/usr/bin:/bin:$PATH; cut -d/ -f1 /proc/cpuinfo | egrep -c . ; ldd /bin/true",
     "cat $L/equal-lib/$1.so $L/equal-lib/*",
     "module load tool/1.2; tool",
+    'W=/tmp/job-$MEXEC_JOB; mkdir "$W"; rmdir "$W"',
     'off() { PATH="${OLD:-}"; }\nOLD="$PATH"; ENV=$PWD/env; PATH="$ENV/bin:$PATH"; export PATH; tool',
     "'''exec' ./program \"$0\" \"$@\"\n' '''\ntool = '$L/data'",
     'if [ -z "$1" ]; then ./job again; fi; source ~/.bashrc',

@@ -63,7 +63,7 @@ static bool is_followed_by_existing(const char *directory, const char *after) {
   return length > 0 && snprintf(path, sizeof path, "%s/%.*s", directory, length, after + 1) < PATH_MAX && access(path, F_OK) == 0;
 }
 
-/* Removes /tmp/NAME from the end of a word, because a process ID follows, with which a script names its private files. */
+/* Removes /tmp/NAME from the end of a word, because the ID of a process or job follows, with which a script names its private files. */
 static void drop_temporary_prefix(struct buffer *word) {
   buffer_add8(word, '\0');
   word->length--;
@@ -85,7 +85,7 @@ static const char *read_parameter(struct script_reader *reader, struct buffer *w
   }
   if (has_braces) value = read_operator(reader, name, value, end);
   if (script->file == NULL) return value;
-  if (is_listed("$ RANDOM BASHPID", name)) drop_temporary_prefix(word);
+  if (is_listed("$ RANDOM BASHPID MEXEC_JOB", name)) drop_temporary_prefix(word);
   /* A script keeps private files there, unless they exist before it starts. */
   return value != NULL && is_temporary_variable(name) && !is_followed_by_existing(value, reader->at) ? NULL : value;
 }
