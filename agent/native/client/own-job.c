@@ -1,6 +1,7 @@
 #define _GNU_SOURCE
 #include "own-job.h"
 
+#include <ctype.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdarg.h>
@@ -113,6 +114,8 @@ static void append_failure(struct job_end end) {
   else if (sigabbrev_np(number) != NULL) snprintf(what, sizeof what, "was killed by SIG%s%s", sigabbrev_np(number), node);
   else snprintf(what, sizeof what, "was killed by signal %d%s", number, node);
   snprintf(line, sizeof line, "mexec: job %s %s%s%s", own_job_name(), what, end.reason != NULL ? ": " : "", end.reason != NULL ? end.reason : "");
+  for (char *at = line; *at != '\0'; at++)
+    if (iscntrl((unsigned char)*at)) *at = ' ';
   detach_append(line);
 }
 

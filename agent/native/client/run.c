@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "architecture.h"
@@ -47,6 +48,7 @@ static void take_signals(struct run *run) {
     else if (number == SIGWINCH) send_window(run);
     else if (!run->started && number != SIGCONT) {
       terminal_restore();
+      if (run->options->detach && detach_has_returned()) own_job_end((struct job_end){.status = W_EXITCODE(0, number), .not_started = true, .reason = "its mexec was killed"});
       signal(number, SIG_DFL);
       raise(number);
     } else {
