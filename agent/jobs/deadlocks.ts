@@ -122,18 +122,12 @@ function hasPipes({ reads, writes }: PipeEnds): boolean {
 
 /** Lends the slot of each running job to the oldest of its nested jobs, unless one of them runs already. */
 function lendSlots(jobs: readonly { job: SubmittedJob; relations: Relations }[]): void {
-  const lenders = new Set<Parent["key"]>();
-  for (const { job, relations } of jobs) {
-    const { parent } = relations;
-    // A detached job can outlive its parent, whose control group is then used for another job.
-    if (parent !== undefined && isActive(job) && (!job.origin.detached || isAlive(parent.top)))
-      lenders.add(parent.key);
-  }
-  for (const { job, relations } of jobs) {
-    if (relations.parent === undefined || !isStalled(job) || lenders.has(relations.parent.key)) continue;
-    lenders.add(relations.parent.key);
-    job.markNeeded();
-  }
+  // A detached job can outlive its parent, which then waits for nothing, and whose control group is used for another job.
+  const nested = jobs.flatMap(({ job, relations: { parent } }) =>
+    parent !== undefined && (!job.origin.detached || isAlive(parent.top)) ? { job, key: parent.key } : [],
+  );
+  for (const family of Map.groupBy(nested, ({ key }) => key).values())
+    if (family.every(({ job }) => isStalled(job))) family[0]?.job.markNeeded();
 }
 
 function relationsOf(

@@ -80,9 +80,9 @@ describe("a detached job", timeLimit(120), () => {
         ],
         "sh -c 'kill -SEGV $$'": ["signalled 11", `mexec: job ID was killed by SIGSEGV on ${node}\n`],
         "--timeout 0.2 sh -c 'sleep 600; true'": ["timeout 124", `mexec: job ID timed out on ${node}\n`],
-        absent: [
+        "$'ab\\nsent'": [
           "exited 127",
-          `mexec: job ID exited with status 127 on ${node}: cannot run absent: No such file or directory\n`,
+          `mexec: job ID exited with status 127 on ${node}: cannot run ab sent: No such file or directory\n`,
         ],
       };
       for (const [words, expected] of Object.entries(cases)) {
@@ -152,7 +152,8 @@ describe("a detached job", timeLimit(120), () => {
     assert.deepEqual([resultOf(await recordOf(id)), outputOf(id)], ["exited 0", `${id}\n`]);
   });
 
-  it("outlives it also as a list or while it waits, however that job ends", async () => {
+  it("outlives it also as a list or while it waits, however that job ends", async (t) => {
+    t.after(() => bash("touch freed; mps --wait"));
     const held = `mexec -d -n n002 sh -c '${gate("freed")}'`;
     writeFileSync(shared("held"), `${gate("freed")}\n`);
     // The first job borrows the slot of its parent, and the second waits.
@@ -160,12 +161,17 @@ describe("a detached job", timeLimit(120), () => {
     writeFileSync(shared("inner"), "sh jobs; mexec -d -n n001 --list held -o held-%j >>inner-ids\n");
     writeFileSync(shared("outer"), "sh inner\n");
     await bash(`${held}; ${held}
-      mexec -n n001 --timeout ${scaled(1)} sh -c 'sh inner; sleep 600'
+      mexec -n n001 --timeout ${scaled(1000) / 1000} sh -c 'sh inner; sleep 600'
       mexec -n n001 sh -c 'sh inner; mkill $MEXEC_JOB; sleep 600'
-      mexec -n n002 --now sh inner
+      mexec -n n001 --all sh inner
       mexec -n n001 --list outer`);
-    const migratable = bash("mexec --migratable --now -n n002 sh jobs last");
-    await until("its job waits", async () => (await listed()).some(({ command }) => command[3] === "last"));
+    const migratable = bash("mexec --migratable -n n001 sh jobs last; touch returned");
+    await until("its job waits", async () => {
+      assert.ok(!existsSync(shared("returned")), "the migratable job has ended");
+      return (await listed()).some(({ command }) => command[3] === "last");
+    });
+    // A parent that has ended lends no slot.
+    assert.ok((await listed()).filter(({ state }) => state === "waiting").length >= 5);
     writeFileSync(shared("freed"), "");
     await migratable;
     const { stdout } = await bash("mps --wait --json $(cat inner-ids)");
@@ -201,6 +207,12 @@ describe("a detached job", timeLimit(120), () => {
     for (let count = 0; count < 4; count += 1)
       ids.push(await submit("-n n002 sh -c 'echo ran; exec sleep 600'"));
     await until("two have written", () => ids.slice(0, 2).every((id) => outputOf(id) !== ""));
+    const killed = await submit("-n n002 echo 61502");
+    await bash(
+      `kill ${cluster.processes("mexec --detach -n n002 echo 61502".replaceAll(" ", "\0")).join(" ")}`,
+    );
+    await recordOf(killed);
+    assert.equal(outputOf(killed), `mexec: job ${killed} did not start: its mexec was killed\n`);
     assert.equal((await bash("mkill --mine")).exitCode, 0);
     const results = await Promise.all(ids.map(async (id) => resultOf(await recordOf(id))));
     assert.deepEqual(results, ["signalled 15", "signalled 15", "not-started 15", "not-started 15"]);
@@ -233,7 +245,7 @@ describe("an attached job", timeLimit(120), () => {
 
   it("leaves the other children of its shell alone at its time limit", async () => {
     const script = `trap "echo saved; exit" TERM; sleep 600 & wait`;
-    const { stdout } = await bash(`mexec -n n001 --timeout ${scaled(0.5)} sh -c '${script}' > >(cat)`);
+    const { stdout } = await bash(`mexec -n n001 --timeout ${scaled(500) / 1000} sh -c '${script}' > >(cat)`);
     assert.equal(stdout, "saved");
   });
 
