@@ -292,6 +292,15 @@ describe("mexec behaves like its command at home", timeLimit(120), () => {
     assert.equal(resultOf(await recordOf(id)), "signalled 9");
   });
 
+  it("when the command suspends itself on a terminal", async () => {
+    writeFileSync(
+      shared("suspends"),
+      `set -m; mexec -n n001 sh -c 'kill -STOP $$; exit 5'; echo "stop $?"; fg; echo "end $?"`,
+    );
+    const { stdout } = await bash("SHELL=/bin/sh script -qc 'bash suspends' /dev/null");
+    assert.match(stdout, /stop 147[^]*end 5/);
+  });
+
   it("on a terminal, also if the command creates a process group", async () => {
     for (const [index, prefix] of ["", "timeout 600"].entries()) {
       const [reads, stopped, again] = ["reads", "stopped", "again"].map((name) => `${name}-${index}`);

@@ -70,11 +70,18 @@ static void pass_signal(struct command *command, const siginfo_t *signal) {
   else if (!is_for_group) kill(command->pid, number);
 }
 
-/* Lets the shell see that its job has stopped. The sender of a SIGSTOP, such as a debugger, would continue only the command. */
+static bool holds_shells_terminal(const struct command *command) {
+  const pid_t foreground = command->is_shell_job && getsid(0) != getpid() ? tcgetpgrp(STDIN_FILENO) : -1;
+  return foreground == getpid() || foreground == command->pid;
+}
+
+/* Lets the shell see that its job has stopped. The sender of a SIGSTOP, such as a debugger, would continue only the command. In the
+ * foreground, mexec stops anyway, because the terminal would be dead after a command has suspended itself. */
 static void stop_too(const struct command *command, int number) {
   sigset_t signals;
   sigpending(&signals);
-  if (command->options->detach || sigismember(&signals, SIGCONT) || (number == SIGSTOP && !command->is_asked_to_stop)) return;
+  if (command->options->detach || sigismember(&signals, SIGCONT)) return;
+  if (number == SIGSTOP && !command->is_asked_to_stop && !holds_shells_terminal(command)) return;
   sigemptyset(&signals);
   sigaddset(&signals, number);
   raise(number);
