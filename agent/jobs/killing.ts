@@ -5,10 +5,14 @@ import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import type { LocalRequest } from "../local/server.ts";
 import { askMember, reply } from "../peers/question.ts";
+import type { JobLedger } from "../records/ledger.ts";
+import { stoppingSignals } from "./home-signals.ts";
 import type { JobRecord } from "./job-record.ts";
 import type { JobListing, ListingDeps } from "./listing.ts";
 
-type KillingDeps = Pick<ListingDeps, "node" | "host" | "submitted" | "migration" | "peers" | "members">;
+type KillingDeps = Pick<ListingDeps, "node" | "host" | "submitted" | "migration" | "peers" | "members"> & {
+  ledger: Pick<JobLedger, "setAwaited">;
+};
 
 /** `number` is the end of an ID that a node has given, and the only field that some peers read or send. */
 type Order = { job?: string; number?: number; signal: number; uid: number };
@@ -69,6 +73,8 @@ export class JobKilling {
     search: () => Promise<JobRecord | undefined>,
   ): Promise<string | undefined> {
     const { job, signal, uid } = order;
+    // A job that its user has stopped is no failure that a later `mps --wait` must report.
+    if (stoppingSignals.has(signal)) this.#deps.ledger.setAwaited(uid, [job]);
     const member = (name: string): Member | undefined =>
       this.#deps.members().find((each) => each.name === name);
     const home = member(job.slice(0, job.lastIndexOf(":")));

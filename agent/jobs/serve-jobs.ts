@@ -132,7 +132,7 @@ export function serveJobs(deps: ServeJobsDeps): {
     allMembers,
     nowMs,
   });
-  const killing = new JobKilling({ node, host, submitted, migration, peers, members }, listing);
+  const killing = new JobKilling({ node, host, submitted, migration, peers, members, ledger }, listing);
   peers.handle("job", (channel, hello, from) => host.take(channel, hello, from));
   const admission = new Admission({
     own: deps.own ?? (() => undefined),

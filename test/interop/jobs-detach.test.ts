@@ -116,6 +116,23 @@ describe("a detached job", timeLimit(120), () => {
     }
   });
 
+  it("does not fail a later mps --wait after mkill", async () => {
+    const script = `id=$(mexec -d sleep 600); mkill $id; until mps --ended $id >/dev/null 2>&1; do sleep 0.05; done
+      mps --wait; echo $?`;
+    writeFileSync(shared("script"), script);
+    assert.equal((await bash("setsid --wait sh script")).stdout.trim(), "0");
+  });
+
+  it("is refused with an input file of its own, but not in a loop that reads one", async () => {
+    writeFileSync(shared("input"), "one\ntwo\n");
+    const refused = await bash("mexec -d cat <input; echo $?");
+    assert.equal(refused.stdout.trim(), "2");
+    assert.match(refused.stderr, /cannot read this input/);
+    const loop =
+      "while read -r word; do id=$(mexec -d echo $word) && mps --wait $id && cat mexec-$id.out; done <input";
+    assert.equal((await bash(loop)).stdout.trim(), "one\ntwo");
+  });
+
   it("expands %j and %% in --output, and never appends to a file by default", async () => {
     const id = await submit("-o 'x-%j-%%j-%d' echo one");
     await recordOf(id);

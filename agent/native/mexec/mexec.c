@@ -4,6 +4,8 @@
 #include <getopt.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "../client/architecture.h"
 #include "../client/client.h"
@@ -134,10 +136,21 @@ static const struct option mexec_options[] = {
     {"m", required_argument, NULL, 'm'},       {"a", no_argument, NULL, 'a'},
     {"help", no_argument, NULL, 'h'},          {NULL, 0, NULL, 0}};
 
+/* A file that the caller has as its input too belongs to a loop or a script, and is not meant for the command. */
+static bool has_own_input_file(void) {
+  char path[32];
+  struct stat own, callers;
+  snprintf(path, sizeof path, "/proc/%d/fd/0", getppid());
+  if (fstat(STDIN_FILENO, &own) != 0 || !S_ISREG(own.st_mode) || own.st_size == 0 || stat(path, &callers) != 0) return false;
+  return own.st_dev != callers.st_dev || own.st_ino != callers.st_ino;
+}
+
 static void check_together(const struct run_options *options) {
   if (options->arguments[0] == NULL) usage_fault("mexec", "missing command");
   if (options->all && (options->tty || options->detach || options->retries > 0)) usage_fault("mexec", "--all cannot be combined with --tty, --detach or --retry");
   if (options->tty && options->detach) usage_fault("mexec", "--tty cannot be combined with --detach: a detached command has no terminal");
+  if (options->detach && !options->no_stdin && has_own_input_file())
+    usage_fault("mexec", "a detached command cannot read this input; redirect it inside the job, as in sh -c './simulate < input', or add --no-stdin");
   if (options->migratable && (options->all || options->tty)) usage_fault("mexec", "--migratable cannot be combined with --all or --tty");
   if (options->output != NULL && !options->detach) usage_fault("mexec", "--output requires --detach; otherwise redirect the output with >");
   if (options->output != NULL && options->output[0] == '\0') usage_fault("mexec", "--output: expected a file, got an empty name");

@@ -80,7 +80,8 @@ test("mps waits 10 s for a dead member, which an overloaded one may need for a T
 test("a job that is named by no text is none", async () => {
   for (const job of [{ toString: 1 }, null, 7, ["n001:1"]]) {
     const { told, connection } = caller();
-    const deps = { node: () => "n001", members: () => [], peers: { handle: () => undefined } };
+    const ledger = { setAwaited: () => undefined };
+    const deps = { node: () => "n001", members: () => [], peers: { handle: () => undefined }, ledger };
     await new JobKilling(deps, listing("[]")).kill(connection, { kind: "kill", job, signal: 15 });
     assert.match(told[0]?.text ?? "", /job .*not found/);
   }
