@@ -480,16 +480,11 @@ print(*sorted(name for name, in db.execute("select * from results")))`,
 
   it("is not attempted for ever on a node that keeps differing", async () => {
     writeFileSync(join(work, "Makefile"), "all: $(shell seq 20)\n%:\n\t@sleep 0.1; tool >$@\nMakefile: ;\n");
-    const jobNumber = async () => {
-      const { stderr } = await nodes.run(1, "mexec", ["--verbose", "--nodes", "n002", "true"]);
-      return Number(/job n002:(\d+)/.exec(stderr)?.[1]);
-    };
-    const first = await jobNumber();
-    const { stderr } = await bash("mpmake");
+    const { stderr } = await bash("mpmake --summary");
     for (let target = 1; target <= 20; target += 1) assert.equal(read(`${target}`), "home\n");
     assert.equal(stderr.match(/warning/g)?.length, 1, stderr);
     // The three remote slots are taken before the first failure is known, and once more before the second. Four retries follow.
-    assert.ok((await jobNumber()) - first - 1 <= 10);
+    assert.ok(Number(/on nodes in (\d+) attempt/.exec(stderr)?.[1]) <= 10, stderr);
   });
 });
 
