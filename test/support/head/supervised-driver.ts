@@ -188,7 +188,9 @@ const declarations: Record<DriverSettings["name"], () => Promise<void>> = {
     const programs = async () => (isBroken ? damaged : built);
     const loadLink = new LoadLink();
     const deps = { config, registry, name: "pc1", programs, loadLink, searchPath, clock: systemClock, log };
-    await supervise(new HeadAgent({ ...deps, exports: [], endsWithHead: false }).program, undefined);
+    const answerJobRequest = async () => ({ resend: [], found: [] });
+    const agent = new HeadAgent({ ...deps, answerJobRequest, exports: [], endsWithHead: false });
+    await supervise(agent.program, undefined);
   },
 };
 
