@@ -188,7 +188,11 @@ describe("a job that moves", timeLimit(300), () => {
     rack.cluster.change(2, { drained: false });
     await rack.cluster.run(1, "mkill", ["-USR1", id]);
     await until("it has ended", async () => (await rack.jobs()).length === 0);
-    await assertUnmovedOutput(program, size, readFileSync(inShared("detached.out"), "utf8"));
+    const outputOf = () => readFileSync(inShared("detached.out"), "utf8");
+    await until("its status is in the output", () => outputOf().includes("mexec: "));
+    const [output, lastLine] = outputOf().split("mexec: ");
+    await assertUnmovedOutput(program, size, output);
+    assert.match(lastLine, new RegExp(`^job ${id} exited with status 7 on n00[13]\n$`));
   });
 
   it("can have threads", async () => {
