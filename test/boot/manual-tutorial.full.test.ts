@@ -20,6 +20,8 @@ test("the tutorial and the example in troubleshooting.md show real output", time
   writeFileSync(join(directory, ".ssh/config"), "StrictHostKeyChecking accept-new\nLogLevel ERROR\n");
 
   await check("tutorial.md", {
+    // Without systemd, the port is not reserved, and the dashboard's link has a random name.
+    varying: [/(?:127\.0\.0\.1|(?:\w+\.)?localhost)(?=:8470)/g],
     before: {
       "provision add-node": async () => {
         const emulation = `kernelArguments: ${JSON.stringify(labKernelArguments("tcg"))}`;
