@@ -41,7 +41,7 @@ type NewJob = {
 /** A job that a member has sent; `over`: it has ended. */
 type Arrived = Pick<NewJob, "spec" | "bytes" | "facts"> & { hello: JobHello; from: Member; over: () => void };
 
-/** What a restarted agent knows of a detached job besides its record. A migratable one has no `stream` in mexecd, and does not survive. */
+/** A restarted agent reads these values of a detached job besides its record. A migratable one has no `stream` in mexecd, and does not survive. */
 type Resume = { detached?: DetachedFacts; stream?: number; claim?: PlaceClaim };
 
 /**

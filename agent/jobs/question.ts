@@ -4,7 +4,7 @@ import type { LocalConnection } from "../local/native.ts";
 import type { RunRequest } from "./run-request.ts";
 import type { Place } from "./sending.ts";
 
-/** What would happen to a job. It is an element of the array that `--json` prints. */
+/** A forecast says what would happen to a job. It is an element of the array that `--json` prints. */
 export type Forecast = { action: "start" | "wait" | "fail"; node?: string; explanation: string[] };
 
 /** Describes a place, which the caller must release. `home` is the name of this machine. */

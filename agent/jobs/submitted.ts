@@ -40,7 +40,7 @@ export type Submission = Pick<JobOrigin, "command" | "wantsNotices"> &
     part?: { of: string | undefined };
   };
 
-/** What a restarted agent knows of a job besides its record. `sentTo` is the node to which a detached job was on its way. */
+/** A restarted agent reads these values of a job besides its record. `sentTo` is the node to which a detached job was on its way. */
 type Resume = { role?: Role; process?: Process; claim?: PlaceClaim; sentTo?: string };
 
 /** A shorter wait is not worth a message. */

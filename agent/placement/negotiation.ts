@@ -21,7 +21,7 @@ type Winner = {
   end: (nowMs: number) => void;
 };
 
-/** What a negotiation needs from the rest of placement. */
+/** A negotiation uses these parts of placement. */
 type Hooks = {
   homeRefusal: (request: PlacementRequest) => PlacementRefusal | undefined;
   slotFreed: (node: string) => void;

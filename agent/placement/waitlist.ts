@@ -15,7 +15,7 @@ export type Applicant = JobNeeds & {
 /** `sinceMs`: when the queue's first job was submitted, by this node's clock. */
 export type Entry = Applicant & RemoteQueue & { sinceMs: number; untilMs: number; isOffered: boolean };
 
-/** What younger jobs may still take without delaying an older one. Both numbers can be negative. */
+/** Younger jobs may still take this much without delaying an older one. Both numbers can be negative. */
 export type Spare = { cores: number; memoryMiB: number };
 
 /** The node's present state. */

@@ -9,7 +9,7 @@ export type Entry = {
   job: JobReport;
   /** True if the head has this state of the job. */
   isSent: boolean;
-  /** What a restarted agent needs to find the job again. */
+  /** A restarted agent uses this value to find the job again. */
   resume?: unknown;
   /** The session that has submitted a detached job, until `mps --wait` has returned its result. */
   session?: number | undefined;

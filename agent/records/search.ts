@@ -134,7 +134,7 @@ export function plainRecord({ rank: _rank, heldBy: _heldBy, ...job }: Found): Re
   return job;
 }
 
-/** Of equal ranks, the later one counts, which is the head's. But a job that a machine still holds is not lost, whatever the head has concluded. */
+/** The head's record wins among equal ranks, unless a machine still holds the job: that job is not lost. */
 function merge(jobs: Map<string, Found>, added: readonly Found[], uid: number): void {
   for (const job of added) {
     const { rank = -1, heldBy } = jobs.get(job.id) ?? {};
