@@ -57,144 +57,76 @@ export function compose(
   const catalog = createImageCatalog(config.imageStore);
   const urls = bootUrls(config.address, config.ports.http);
   const stores = createStores(database, directory.count);
-  const { nodeTables, nodeStore, bootStore, history, removedMachines } = stores;
-  const { jobRules, bmcAccounts, diskOwners, wipeOrders, oneTimeOrders, rotationStore } = stores;
+  const { nodeTables } = stores;
+  const base = { ...stores, config, hooks, log, directory, catalog, urls };
   const leaseLog = new LeaseLog(config.stateDirectory, log);
   const journalBytes = config.networkServices.logMebibytes * 2 ** 20;
   const journals = new JournalStore(join(config.stateDirectory, "logs"), journalBytes, directory.nodes);
 
   // The tracker follows the boots. Most of the later objects read it or record events in it.
-  const { tracker, storage, refusals, incidents, crashes, unsupportedAgents }: Tracking = createTracking({
-    database,
-    nodeTables,
-    bootStore,
-    directory,
-    catalog,
-    onOffered: (event, node) => addresses.observe(event, node),
-    log,
+  const tracking: Tracking = createTracking({
+    ...base,
+    onOffered: (event, node) => bootAccess.addresses.observe(event, node),
     retryLog,
   });
+  const { tracker } = tracking;
+  const tracked = { ...base, ...tracking };
 
   // These take a node out of service when it crashes or fails a health check.
   const recoveryHistory = createRecoveryHistory({
-    config,
-    directory,
-    nodeTables,
-    tracker,
-    jobRules,
+    ...tracked,
     isLoading: (node) => bootFiles.bootQueue.isLoading(node),
-    onReleased: (node): void => nodeChecks.evaluate(node),
-    log,
+    onReleased: (node): void => health.nodeChecks.evaluate(node),
   });
-  const { nodeChecks, healthDrains, nodeNics } = createHealth({
-    config,
-    directory,
-    nodeTables,
-    tracker,
-    storage,
-    jobRules,
-    crashProblemOf: recoveryHistory.crashProblemOf,
-    retryLog,
-  });
+  const health = createHealth({ ...tracked, crashProblemOf: recoveryHistory.crashProblemOf, retryLog });
 
   // These decide which client may boot as a node, and which TPM it must have.
-  const { credentials, addresses, access, bootedNodes }: BootAccessParts = createBootAccess({
-    config,
-    database,
-    nodeTables,
-    directory,
-    tracker,
-    refusals,
-    runningNodes: () => runningNodes.current(),
-    log,
+  const bootAccess: BootAccessParts = createBootAccess({
+    ...tracked,
+    runningNodes: () => workload.runningNodes.current(),
   });
-  const identities = createIdentities({ directory, nodeTables, credentials, jobRules, refusals });
+  const { credentials } = bootAccess;
+  const identities = createIdentities({ ...tracked, credentials });
 
   // These reach a node's hardware, through its BMC or its agent.
-  const tasks = new NodeTasks(tracker, unsupportedAgents);
-  const { power, powerTargets } = createPower({
-    config,
-    directory,
-    tracker,
-    bmcAccounts,
+  const tasks = new NodeTasks(tracker, tracking.unsupportedAgents);
+  const power = createPower({
+    ...tracked,
     labDriver,
     fence,
     nextBootProblems: (nodes) => bootFiles.nextBoots.freshProblems(nodes),
     recoveryHistory,
   });
-  const { bmc, bmcSetups } = createBmcs({
-    config,
-    directory,
-    tracker,
-    bmcAccounts,
-    tasks,
-    power,
-    memberAddresses,
-  });
+  const bmcs = createBmcs({ ...tracked, ...power, tasks, memberAddresses });
 
   // These distribute work over the running nodes.
-  const { registry, runningNodes, jobRecords, loadLink, backendIds } = createWorkload({
-    config,
-    database,
-    nodeTables,
-    directory,
-    tracker,
-    unsupportedAgents,
-    credentials,
-    jobRules,
-    pair,
-    hooks,
-  });
+  const workload = createWorkload({ ...tracked, credentials, pair });
 
   // These recognize unknown machines, and render what each machine boots.
-  const { serialReports, switches } = createDiscovery({ config, directory, tracker });
-  const bootFiles: BootFiles = createBootFiles({
-    config,
-    catalog,
-    urls,
-    directory,
-    nodeTables,
-    nodeStore,
-    rotationStore,
-    diskOwners,
-    wipeOrders,
-    oneTimeOrders,
-    tracker,
-    unsupportedAgents,
-    credentials,
-    access,
-    registry,
-    runningNodes,
-    serialReports,
-    log,
-  });
+  const discovery = createDiscovery(tracked);
+  const bootFiles: BootFiles = createBootFiles({ ...tracked, ...bootAccess, ...workload, ...discovery });
 
   // The inventory comes last, because the other features check each of its changes.
   const inventory = createInventory({
-    config,
-    catalog,
-    bmcAccounts,
-    urls,
-    directory,
-    nodeStore,
-    history,
-    removedMachines,
-    records: createNodeRecords({ nodeTables, tracker, credentials }),
-    tracker,
+    ...tracked,
+    ...workload,
+    ...bootFiles,
     credentials,
-    hooks,
-    runningNodes,
-    nodeFiles: bootFiles.nodeFiles,
-    rootArgument: bootFiles.rootArgument,
+    records: createNodeRecords({ nodeTables, tracker, credentials }),
     memberAddresses,
     running,
   });
 
-  // Each use case and each server picks what it needs from this list, which has the order of the steps above.
+  // Each use case and each server picks what it needs from these objects.
   return {
-    config,
-    hooks,
-    log,
+    ...tracked,
+    ...health,
+    ...bootAccess,
+    ...power,
+    ...bmcs,
+    ...workload,
+    ...discovery,
+    ...bootFiles,
     searchPath,
     labDriver,
     pair,
@@ -203,83 +135,16 @@ export function compose(
     running,
     setRunning: (head) => void (runningHead = head),
     workMonitor: options.workMonitor ?? new WorkMonitor(),
-
-    directory,
-    catalog,
-    urls,
-    database,
-    nodeTables,
-    nodeStore,
-    bootStore,
-    history,
-    removedMachines,
-    jobRules,
-    bmcAccounts,
-    diskOwners,
-    wipeOrders,
-    oneTimeOrders,
-    rotationStore,
-    rolloutStore: stores.rolloutStore,
-    tokenStore: stores.tokenStore,
     leaseLog,
     journals,
-
-    tracker,
-    storage,
-    refusals,
-    incidents,
-    crashes,
-    unsupportedAgents,
     reportWatch: new ReportWatch(),
-
     recoveryHistory,
-    nodeChecks,
-    healthDrains,
-    nodeNics,
-
-    credentials,
-    addresses,
-    access,
-    bootedNodes,
     identities,
-
     tasks,
-    power,
-    powerTargets,
-    bmc,
-    bmcSetups,
     unknownBmcs: new UnknownBmcs(),
-
-    registry,
-    runningNodes,
-    loadLink,
-    backendIds,
-    jobRecords,
-    acceptTls: headTls(registry),
-
-    serialReports,
-    switches,
-    urls6: bootFiles.urls6,
-    portableRoots: bootFiles.portableRoots,
+    acceptTls: headTls(workload.registry),
     exportHolders: new ExportHolders(database, log),
-    rootArgument: bootFiles.rootArgument,
-    accounts: bootFiles.accounts,
-    nodeFiles: bootFiles.nodeFiles,
-    crossPrograms: bootFiles.crossPrograms,
-    initrds: bootFiles.initrds,
-    smallInitrds: bootFiles.smallInitrds,
-    oneTimeFiles: bootFiles.oneTimeFiles,
-    caches: bootFiles.caches,
-    bootPlans: bootFiles.bootPlans,
-    bootQueue: bootFiles.bootQueue,
-    oneTimeBoots: bootFiles.oneTimeBoots,
-    bootScripts: bootFiles.bootScripts,
-    liveUpdates: bootFiles.liveUpdates,
-    nextBoots: bootFiles.nextBoots,
-    overlay: bootFiles.overlay,
-    templateView: bootFiles.templateView,
     loaderFor: (node) => inherited("loader", node, directory, config).value,
-
     inventory,
   };
 }

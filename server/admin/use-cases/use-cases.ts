@@ -22,55 +22,20 @@ import { createReports } from "./create-reports.ts";
 /** Every use case of the head. They take and return typed values and know nothing of flags, HTTP or terminals. */
 export type UseCases = ReturnType<typeof createUseCases>;
 
-/** Gives each use case the objects that it uses. The result also has those of the optional features, but not in its type. */
+/**
+ * Creates the use cases. Each declares the objects that it uses with a `Pick` of `UseCaseDeps`.
+ * The result also has those of the optional features, but not in its type.
+ */
 export function createUseCases(deps: UseCaseDeps) {
-  const {
-    access,
-    addresses,
-    bootScripts,
-    catalog,
-    config,
-    crashes,
-    credentials,
-    database,
-    directory,
-    healthDrains,
-    history,
-    hooks,
-    incidents,
-    initrds,
-    inventory,
-    jobRules,
-    liveUpdates,
-    nextBoots,
-    nodeChecks,
-    pair,
-    power,
-    powerTargets,
-    registry,
-    reportWatch,
-    restart,
-    running,
-    searchPath,
-    storage,
-    tasks,
-    tokenStore,
-    tracker,
-    unsupportedAgents,
-    wipeOrders,
-  } = deps;
+  const { directory, history, hooks, power, powerTargets } = deps;
   const reports = createReports(deps);
   const operations = createOperations(deps, reports);
-  const tokens = new TokenUseCases({ tokenStore });
-  const nodes = new NodeUseCases({ inventory });
-  const groups = new GroupUseCases({ hooks, inventory });
-  const fastReboots = new FastRebootUseCases(
-    { access, addresses, bootScripts, directory, jobRules, tracker, wipeOrders },
-    power,
-    systemClock,
-  );
-  const backups = new BackupUseCases({ config, database, directory, hooks, tracker });
-  const sitePlanner = new SitePlanner({ catalog, config, directory, hooks, inventory });
+  const tokens = new TokenUseCases(deps);
+  const nodes = new NodeUseCases(deps);
+  const groups = new GroupUseCases(deps);
+  const fastReboots = new FastRebootUseCases(deps, power, systemClock);
+  const backups = new BackupUseCases(deps);
+  const sitePlanner = new SitePlanner(deps);
   const ofFeatures = merged(hooks.map((each) => each.useCases?.({ ...operations, nodes, groups, backups })));
   const actions = new ActionUseCases({ ...operations, ...ofFeatures, history });
   return {
@@ -84,37 +49,15 @@ export function createUseCases(deps: UseCaseDeps) {
     backups,
     fastReboots,
     sitePlanner,
-    heads: new HeadUseCases({ config, database, directory, pair, restart, running, searchPath }, actions),
-    cluster: new ClusterUseCases({ inventory, history, hooks, sitePlanner }),
+    heads: new HeadUseCases(deps, actions),
+    cluster: new ClusterUseCases({ ...deps, sitePlanner }),
     forms: {
       nodes: (range: string) => nodesOfRange(range, directory),
       overwriteCheck: () => overwriteCheck(directory),
     },
     logins: new LoginUseCases(reports.status, tokens),
-    consoles: new ConsoleUseCases({ config, directory, running }, powerTargets),
-    nodeReports: new NodeReportUseCases({
-      access,
-      addresses,
-      crashes,
-      credentials,
-      directory,
-      fastReboots,
-      healthDrains,
-      hooks,
-      incidents,
-      initrds,
-      jobRules,
-      liveUpdates,
-      nextBoots,
-      nodeChecks,
-      registry,
-      reportWatch,
-      storage,
-      tasks,
-      tracker,
-      unsupportedAgents,
-      wipeOrders,
-    }),
-    snapshots: { create: () => createSnapshot({ database }) },
+    consoles: new ConsoleUseCases(deps, powerTargets),
+    nodeReports: new NodeReportUseCases({ ...deps, fastReboots }),
+    snapshots: { create: () => createSnapshot(deps) },
   };
 }
