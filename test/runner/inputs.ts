@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { lastPassesFile } from "./last-passes.ts";
 
 /** The files of a checkout with git's hashes of their contents, including uncommitted changes. */
 export type Sources = ReadonlyMap<string, string>;
@@ -22,6 +23,8 @@ export function readSources(checkout: string): Sources | undefined {
     const present = changed.filter((file) => existsSync(join(checkout, file)));
     const hashes = present.length === 0 ? [] : git("hash-object --stdin-paths", present.join("\n"));
     for (const [at, file] of present.entries()) sources.set(file, hashes[at] ?? "");
+    // The runner writes this file itself, which must not make it repeat the tests that have passed.
+    sources.delete(lastPassesFile);
     return sources;
   } catch {
     return undefined;
@@ -30,7 +33,7 @@ export function readSources(checkout: string): Sources | undefined {
 
 const isTestOrPage = (file: string): boolean => file.startsWith("test/") || file.endsWith(".md");
 
-const digestOf = (pairs: readonly (readonly unknown[])[]): string =>
+export const digestOf = (pairs: readonly (readonly unknown[])[]): string =>
   createHash("sha256").update(pairs.map(String).toSorted().join("\n")).digest("hex").slice(0, 16);
 
 /** Reading every test file for every job would be slow, so the names are kept by the file's path and hash. */
@@ -53,11 +56,20 @@ function namedBy(file: string, sources: Sources, checkout: string): readonly str
   return named.filter(isTestOrPage);
 }
 
-/** Returns these test files, and the modules and pages that they name, directly or through another module. Only comments name other test files. */
-export function modulesOf(files: readonly string[], sources: Sources, checkout: string): string[] {
+/**
+ * Returns these test files, and the modules and pages that they name, directly or through another module that `isFollowed` accepts.
+ * Only comments name other test files.
+ */
+export function modulesOf(
+  files: readonly string[],
+  sources: Sources,
+  checkout: string,
+  isFollowed: (module: string) => boolean = () => true,
+): string[] {
   const named = new Set(files);
   for (const file of named)
-    for (const next of namedBy(file, sources, checkout)) if (!next.endsWith(".test.ts")) named.add(next);
+    for (const next of namedBy(file, sources, checkout))
+      if (!next.endsWith(".test.ts") && isFollowed(next)) named.add(next);
   return [...named];
 }
 

@@ -1,5 +1,7 @@
 import { parseArgs } from "node:util";
 import { timeFactor } from "../support/general/time-limit.ts";
+import { budgetMinutes } from "./budget.ts";
+import { lastPassesFile } from "./last-passes.ts";
 import type { Selection } from "./levels.ts";
 import { isSubject, subjectNames } from "./subjects.ts";
 
@@ -7,26 +9,25 @@ const subjectList = subjectNames.join(", ").replaceAll(/(.{1,90})(?: |$)/g, "  $
 
 export const usage = `Usage: scripts/test [LEVEL] [--subject NAME]... [--restart] [--list] [--verbose] [PATTERN...]
 
-Installs the Debian packages that the selected tests need, and runs them. It needs root. The default run
-has the static checks, the unit tests, real DHCP, TFTP, HTTP and NFS clients, the stored state of each
-release, and one boot in QEMU that runs a job.
+Installs the Debian packages that the selected tests need, and runs them. It needs root. Without a level,
+it runs the first part of --ci: the static checks, the unit tests, real DHCP, TFTP, HTTP and NFS clients,
+the stored state of each release, and one boot in QEMU that runs a job.
 
 Levels:
-  --quick     only the static checks and the unit tests, as scripts/check runs them without root
-  --ci        the default run, and most other short tests
-  --release   --ci, the remaining boots, and the long tests of the packages, upgrades, Vagrant and
-              the tutorial
-  --full      --release, and the long tests of all subjects
-  --soak      only the endurance tests and the tests of the benchmark
+  --quick     while you work: the static checks and the unit tests, as scripts/check runs them
+  --ci        for a submission: all short tests, and ${budgetMinutes} minutes of long tests
+  --full      everything: all short and long tests
 
 Options:
+  --outdated      run only the long tests that have not passed with the present source of their subjects.
+                  Subjects and patterns narrow it. Each pass is recorded in ${lastPassesFile}
   --subject NAME  run the short and long tests of a subject; with a level, add them to it
   PATTERN         run only the files whose path contains PATTERN or matches it as a glob. Without a
-                  level, it selects from --ci, or longer tests if it matches nothing else. With
-                  --release, it selects from all tests. The static checks are static/types,
-                  static/lint, static/format, static/unused, static/shell and static/c
-  --restart       run all files again. Otherwise, subjects and the levels from --ci on leave out the
-                  files that have passed with the same code, unless a PATTERN selects them
+                  level, it selects short tests, or long ones if it matches nothing else. The static
+                  checks are static/types, static/lint, static/format, static/unused, static/shell
+                  and static/c
+  --restart       run all files again. Otherwise, --ci, --full and --subject leave out the files that
+                  have passed with the same code, unless a PATTERN selects them
   --list          print what would run, and on standard error what would be installed
   --verbose       also print the output of files that pass
 
@@ -41,10 +42,17 @@ Examples:
   scripts/test dhcp
   scripts/test --subject storage
   scripts/test --full cabinet
+  scripts/test --outdated --subject nfs
 
 Exit status: 0 all passed, 1 something failed, 2 wrong usage, 130 interrupted.`;
 
-export type Options = Selection & { restart: boolean; list: boolean; verbose: boolean; help: boolean };
+export type Options = Selection & {
+  outdated: boolean;
+  restart: boolean;
+  list: boolean;
+  verbose: boolean;
+  help: boolean;
+};
 
 /** @throws Error if an argument or the factor for time limits is invalid */
 export function parseOptions(args: readonly string[], env: NodeJS.ProcessEnv): Options {
@@ -54,9 +62,8 @@ export function parseOptions(args: readonly string[], env: NodeJS.ProcessEnv): O
     options: {
       quick: flag,
       ci: flag,
-      release: flag,
       full: flag,
-      soak: flag,
+      outdated: flag,
       subject: { type: "string", multiple: true, default: [] },
       restart: flag,
       list: flag,
@@ -65,16 +72,17 @@ export function parseOptions(args: readonly string[], env: NodeJS.ProcessEnv): O
     },
     allowPositionals: true,
   });
-  const { restart, list, verbose, help } = values;
+  const { outdated, restart, list, verbose, help } = values;
   timeFactor(env);
   const names = values.subject.flatMap((text) => text.split(","));
   const unknown = names.find((name) => !isSubject(name));
   if (unknown !== undefined)
     throw new Error(`unknown subject "${unknown}"; the subjects are:\n${subjectList.trimEnd()}`);
   // --quick limits a run, and of the other levels the largest includes the rest.
-  const given = (["quick", "soak", "full", "release", "ci"] as const).filter((name) => values[name]);
-  if (values.soak && given.length > 1) throw new Error("--soak cannot be combined with another level");
+  const given = (["quick", "full", "ci"] as const).find((name) => values[name]);
+  if (outdated && given !== undefined) throw new Error(`--outdated cannot be combined with --${given}`);
   if (values.quick && names.length > 0) throw new Error("--quick cannot be combined with --subject");
-  const level = given[0] ?? (names.length === 0 ? "default" : undefined);
-  return { level, subjects: names.filter(isSubject), patterns: positionals, restart, list, verbose, help };
+  const level = given ?? (names.length > 0 ? undefined : outdated ? "full" : "default");
+  const subjects = names.filter(isSubject);
+  return { level, subjects, patterns: positionals, outdated, restart, list, verbose, help };
 }

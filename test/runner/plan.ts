@@ -157,3 +157,8 @@ export function planRun(files: readonly string[], selection: Selection): Plan {
   const names = new Set([...selected, ...needed]);
   return { jobs: [...arm64.jobs, ...all].filter(({ name }) => names.has(name)), unmatched };
 }
+
+/** Returns the jobs of these files, with their long scenarios, and the jobs they need. */
+export function planLongRun(files: readonly string[]): readonly Job[] {
+  return planRun(files, { level: "full", patterns: ["test/**"] }).jobs;
+}

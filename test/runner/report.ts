@@ -26,8 +26,10 @@ function runningMs(outcomes: readonly Outcome[]): number {
 
 /** Returns the line for a finished job, followed by its output if it failed or `verbose` is set. */
 export function outcomeText(outcome: Outcome, verbose: boolean): string {
+  const { job, skipReason } = outcome;
+  if (skipReason !== undefined) return `skip${seconds(durationMs(outcome))}  ${job.name}: ${skipReason}`;
   const failed = outcome.failed > 0;
-  const line = `${failed ? "FAIL" : "ok  "}${seconds(durationMs(outcome))}  ${outcome.job.name}`;
+  const line = `${failed ? "FAIL" : "ok  "}${seconds(durationMs(outcome))}  ${job.name}`;
   return failed || verbose ? `${line}\n${outcome.output.trimEnd().replaceAll(/^(?=.)/gm, "    ")}` : line;
 }
 
@@ -53,8 +55,8 @@ export function causeOf({ output }: Outcome): string[] {
 const withCause = ({ job }: Outcome, cause: readonly string[]): string[] =>
   [`  ${job.name}`].concat(cause.map((line) => `    ${line}`));
 
-/** Returns the time of each step, the ten slowest jobs, the flaky and the failed jobs and, as the last line, the counts. */
-export function summaryText(outcomes: readonly Outcome[]): string {
+/** Returns the time of each step, the ten slowest jobs, the notes, the flaky and the failed jobs and, as the last line, the counts. */
+export function summaryText(outcomes: readonly Outcome[], notes: readonly string[] = []): string {
   const steps = [...Map.groupBy(outcomes, ({ job }) => job.step)].map(
     ([step, some]) => `${seconds(runningMs(some))}  ${step}: ${countsText(total(some))}`,
   );
@@ -73,6 +75,7 @@ export function summaryText(outcomes: readonly Outcome[]): string {
   return [
     ["", "Steps (they overlap):", ...steps],
     ["", "Slowest:", ...slowest],
+    notes.length === 0 ? [] : ["", ...notes],
     flaky.length === 0 ? [] : ["", "Flaky (failed, then passed alone):", ...flaky],
     failures.length === 0 ? [] : ["", "Failed:", ...failures],
     ["", `${seconds(runningMs(outcomes))}  in total`, countsText(total(outcomes))],

@@ -9,6 +9,8 @@ export type Outcome = Counts & {
   output: string;
   /** Set for a second try: the lines that say why the first one failed. */
   firstFailure?: readonly string[];
+  /** Set for a job that has neither passed nor failed, because it has not run to its end. */
+  skipReason?: string;
 };
 
 /** The time is comparable between runs, and does not jump within one. */

@@ -64,7 +64,7 @@ test("the arm64 image is built only for the test that boots it", () => {
   const withArm = [...files, "test/boot/arm64.full.test.ts"];
   const isBuilt = (patterns: string[], level): boolean =>
     planRun(withArm, { patterns, level }).jobs.some(({ name }) => name === "image/debian-13-arm64");
-  assert.deepEqual([isBuilt([], "release"), isBuilt(["proxy"], "full")], [false, false]);
+  assert.deepEqual([isBuilt([], "ci"), isBuilt(["proxy"], "full")], [false, false]);
   assert.deepEqual([isBuilt([], "full"), isBuilt(["arm64"], "default")], [true, true]);
 });
 
@@ -291,6 +291,6 @@ test("the total of a continued run leaves out the pause", () => {
 test("labs use KVM only in listed files that exist, and long scenarios in the shared labs are emulated", () => {
   const rack = "test/boot/rack.test.ts";
   assert.deepEqual([acceleratorFor(rack, false), acceleratorFor(rack, true)], ["auto", "tcg"]);
-  assert.equal(acceleratorFor("test/boot/two-heads.test.ts", false), "tcg");
+  assert.equal(acceleratorFor("test/boot/two-heads.full.test.ts", false), "tcg");
   for (const file of kvmFiles) assert.ok(existsSync(join(import.meta.dirname, "../../..", file)), file);
 });

@@ -22,7 +22,6 @@ import {
 import { cachedCompilerEnv } from "../support/jobs/cached-compiler.ts";
 import { listFromHead, readFromHead } from "../support/head/head-socket.ts";
 import { withLabLogs } from "../support/lab/lab-logs.ts";
-import { longTest } from "../support/general/long-test.ts";
 import { scaled, timeLimit } from "../support/general/time-limit.ts";
 import { setRunning } from "../support/lab/time-slices.ts";
 import { startUncachedReads, type UncachedReads } from "../support/lab/uncached-reads.ts";
@@ -195,7 +194,7 @@ test(
   }),
 );
 
-longTest(
+test(
   "a node that is downloading its initrd during a crash boots from the other head",
   limit,
   logged(async () => {
@@ -211,7 +210,7 @@ longTest(
   }),
 );
 
-longTest(
+test(
   "while the job runs, the pair becomes a single head, is formed again with invite and join, and survives a crash",
   limit,
   logged(async () => {

@@ -1,0 +1,101 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { test } from "node:test";
+import { agendaOf } from "../../runner/agenda.ts";
+import { chooseForBudget, longTestNotes, withinBudget } from "../../runner/budget.ts";
+import { parseOptions } from "../../runner/options.ts";
+import { outcomeText } from "../../runner/report.ts";
+
+/** A boot test keeps both cores busy, and one in `one-core/` only one. */
+const long = (name: string, seconds: number | undefined, isOutdated = false) => ({
+  file: `test/boot/${name}.full.test.ts`,
+  seconds,
+  isOutdated,
+});
+const several = (prefix: string, count: number, seconds: number, isOutdated = false) =>
+  Array.from({ length: count }, (_, at) => long(`${prefix}${at}`, seconds, isOutdated));
+const commits = Array.from({ length: 100 }, (_, at) => `commit ${at}`);
+const choose = (tests, commit = "commit") =>
+  chooseForBudget(tests, commit).map(({ name }) => name.slice("test/boot/".length, -".full.test.ts".length));
+
+test("outdated tests come first, and others fill the rest of the budget", () => {
+  const tests = [...several("current", 5, 100), long("changed", 150, true)];
+  for (const commit of commits.slice(0, 20))
+    assert.match(choose(tests, commit).join(" "), /^changed current\d current\d$/);
+});
+
+test("a test that is too long or has never passed is not chosen", () => {
+  assert.deepEqual(choose([long("slow", 481, true), long("new", undefined, true), long("fits", 380)]), [
+    "fits",
+  ]);
+});
+
+test("tests share the budget only as far as they can run side by side", () => {
+  assert.equal(choose(several("one-core/a", 5, 240)).length, 2);
+  assert.equal(choose(several("one-core/a", 5, 190)).length, 4);
+  assert.equal(choose([long("one-core/a", 240), long("b", 240)]).length, 1);
+});
+
+test("the choice depends only on the commit, and reaches every test although the outdated ones fill the budget", () => {
+  const tests = [...several("outdated", 4, 300, true), ...several("current", 3, 300)];
+  assert.deepEqual(choose(tests), choose(tests.toReversed()));
+  const chosen = commits.flatMap((commit) => choose(tests, commit));
+  assert.equal(new Set(chosen).size, tests.length);
+  assert.ok(chosen.filter((name) => name.startsWith("outdated")).length > 60);
+});
+
+test("only --ci without a pattern has a budget, whose tests wait for no image that the short tests have built", () => {
+  const tests = [long("a", 60, true), { file: "test/boot/rack.test.ts", seconds: 60, isOutdated: false }];
+  const files = tests.map(({ file }) => file);
+  const budgeted = (...args: string[]) =>
+    agendaOf(files, parseOptions(args, {}), tests, "commit").budgeted.map((job) => [
+      job.name,
+      job.long,
+      job.needs,
+    ]);
+  assert.deepEqual(budgeted("--ci"), [
+    [files[0], true, []],
+    [files[1], true, []],
+  ]);
+  assert.deepEqual(budgeted("--ci", "--subject", "nodes"), [[files[0], true, []]]);
+  for (const args of [[], ["--full"], ["--outdated"], ["--ci", "rack"]])
+    assert.deepEqual(budgeted(...args), []);
+});
+
+test("on a slow machine, the budget stops what runs and starts nothing that would not fit", async (t) => {
+  const keepAlive = setInterval(() => undefined, 1000);
+  t.after(() => clearInterval(keepAlive));
+  const started: string[] = [];
+  const run = withinBudget(2000, async (job, signal) => {
+    started.push(job.name);
+    if (job.name !== "fails") await once(signal, "abort");
+    const output = job.name === "fails, then hangs" ? "✖ a test (5ms)\n" : "exited with SIGTERM\n";
+    return { job, passed: 0, failed: 1, skipped: 0, startMs: 0, endMs: 0, output };
+  });
+  const start = (name: string, seconds = 0) => run({ name, seconds, step: "boots", cores: 1, needs: [] });
+  const outcomes = await Promise.all([
+    start("slow"),
+    start("fails"),
+    start("fails, then hangs"),
+    start("long", 3),
+  ]);
+  outcomes.push(await start("late", 1));
+  assert.deepEqual(started, ["slow", "fails", "fails, then hangs"]);
+  assert.deepEqual(
+    outcomes.map(({ passed, failed, skipped }) => `${passed} ${failed} ${skipped}`),
+    ["0 0 1", "0 1 0", "0 1 0", "0 0 1", "0 0 1"],
+  );
+  assert.match(outcomeText(outcomes[0], false), /^skip .* slow: stopped at the end of the budget$/);
+});
+
+test("the summary counts the tests that CI leaves out, and names the command that runs them", () => {
+  const tests = [long("a", 600, true), long("b", 600), long("c", 30, true), long("new", undefined, true)];
+  assert.deepEqual(longTestNotes(tests), [
+    "Long tests: 3 of 4 out of date",
+    "  2 too long for CI's budget, 1 of them out of date",
+    "  1 never passed, so CI does not start them:",
+    "    boot/new.full",
+    "  The last passes of those that are out of date add up to 11 min",
+    "  To run those that are out of date: sudo scripts/test --outdated",
+  ]);
+});
