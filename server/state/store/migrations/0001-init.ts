@@ -103,7 +103,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     .addColumn("value", "text", (column) => column.notNull())
     .execute();
 }
-
-export async function down(): Promise<void> {
-  throw new Error("the first migration cannot be reverted");
-}

@@ -14,7 +14,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
   );
   await db.schema.alterTable("node_states").dropColumn("hardware").execute();
 }
-
-export async function down(): Promise<void> {
-  throw new Error("this migration cannot be reverted");
-}

@@ -5,7 +5,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
   for (const table of ["nodes", "groups"])
     await db.schema.alterTable(table).addColumn("loader", "text").execute();
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  for (const table of ["nodes", "groups"]) await db.schema.alterTable(table).dropColumn("loader").execute();
-}

@@ -13,8 +13,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     .addColumn("parents", "text", (column) => column.notNull().defaultTo("[]"))
     .execute();
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await db.schema.alterTable("groups").dropColumn("parents").execute();
-  for (const table of ["nodes", "groups"]) await db.schema.alterTable(table).dropColumn("settings").execute();
-}

@@ -12,7 +12,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
       .execute();
   }
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  for (const table of ["wipe_orders", "node_storage"]) await db.schema.dropTable(table).execute();
-}

@@ -23,7 +23,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     .execute();
   await sql`create index removed_nodes_by_change on removed_nodes (change)`.execute(db);
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  for (const table of ["removed_nodes", "history"]) await db.schema.dropTable(table).execute();
-}

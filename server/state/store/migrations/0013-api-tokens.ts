@@ -13,7 +13,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     .addColumn("last_used_at_ms", "bigint")
     .execute();
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await db.schema.dropTable("api_tokens").execute();
-}

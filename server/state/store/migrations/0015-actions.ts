@@ -12,7 +12,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     .addColumn("error", "text")
     .execute();
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await db.schema.dropTable("actions").execute();
-}

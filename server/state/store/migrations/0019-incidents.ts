@@ -15,7 +15,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     .execute();
   await db.schema.createIndex("incidents_by_node").on("incidents").column("node_id").execute();
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  await db.schema.dropTable("incidents").execute();
-}

@@ -7,7 +7,3 @@ export async function up(db: Kysely<unknown>): Promise<void> {
   for (const table of tables)
     await db.schema.alterTable(table).addColumn("omitted_arguments", "text").execute();
 }
-
-export async function down(db: Kysely<unknown>): Promise<void> {
-  for (const table of tables) await db.schema.alterTable(table).dropColumn("omitted_arguments").execute();
-}

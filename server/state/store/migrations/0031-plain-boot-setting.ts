@@ -10,14 +10,12 @@ const key = "allowPlainBoot";
  * Removes the setting `allowPlainBoot` from nodes and groups, and from the former values that a rollback restores. A damaged history
  * stays as it is, because it must not keep the head from starting.
  */
-export function withoutPlainBoot(isHistoryIntact: boolean): Required<Migration> {
+export function withoutPlainBoot(isHistoryIntact: boolean): Migration {
   return {
     up: async (db: Kysely<Tables>) => {
       await removeFromInventory(db);
       if (isHistoryIntact) await removeFromHistory(db);
     },
-    // The earlier schema does not need the setting.
-    down: async () => {},
   };
 }
 

@@ -12,8 +12,6 @@ import * as init from "../../../../server/state/store/migrations/0001-init.ts";
 import * as largeClusters from "../../../../server/state/store/migrations/0002-large-clusters.ts";
 import * as hardwareApart from "../../../../server/state/store/migrations/0003-hardware-apart.ts";
 import * as identityAndOptions from "../../../../server/state/store/migrations/0004-identity-and-options.ts";
-import * as loader from "../../../../server/state/store/migrations/0005-loader.ts";
-import * as settings from "../../../../server/state/store/migrations/0006-settings.ts";
 import { sqliteDialect } from "../../../../server/state/store/sqlite-dialect.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import type { Lease } from "../../../../server/state/model/node.ts";
@@ -110,28 +108,6 @@ test("creating a new database makes no backup", async (t) => {
   const state = temporaryDirectory(t);
   await (await openInventory(state)).database.close();
   assert.deepEqual(backupsIn(state), []);
-});
-
-test("reverting migrations drops the added columns and keeps the other data", async (t) => {
-  const state = temporaryDirectory(t);
-  await writeFormer(state);
-  await (await openInventory(state)).database.close();
-  const raw = new DatabaseSync(databaseFile(state));
-  const db = new Kysely<unknown>({ dialect: sqliteDialect(raw) });
-  await settings.down(db);
-  await loader.down(db);
-  assert.deepEqual(
-    { ...raw.prepare("select * from groups where name = 'gpu'").get() },
-    {
-      name: "gpu",
-      image: "debian-13",
-      kernel_arguments: '["quiet"]',
-      omitted_arguments: null,
-      files_digest: null,
-      dhcp_options: "[]",
-    },
-  );
-  await db.destroy();
 });
 
 test("leases move from an older database to the lease file, and the later expiry wins on a conflict", async (t) => {
