@@ -86,8 +86,6 @@ export type NodeReport = {
   /** Absent if the agent cannot read the record of its files. */
   updates?: UpdatesReport;
   secrets?: SecretsReport;
-  /** The head of the previous release gives no task to an agent that omits this. */
-  takesTasks?: true;
 };
 
 /** A failure on a running node. `kind` is `mount`, `unit`, `file` or `check`; the head accepts and shows other kinds too. */

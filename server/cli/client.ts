@@ -223,15 +223,6 @@ function decodeError(response: IncomingMessage, body: string): AppError {
       hint: "select fewer nodes at a time, or run the command on the head",
     });
   const problem: Partial<ProblemDetails> = parseObject(body) ?? {};
-  if (isFromOlderHead(problem))
-    return new AppError(
-      "not-found",
-      "the running head is an older release that does not support this command",
-      {
-        hint: "restart the head",
-        reason: { code: "older-head" },
-      },
-    );
   const { code = "", detail, errors = [], reason, hint } = problem;
   if (detail === undefined || !Object.hasOwn(exitStatusOf, code))
     return new AppError(
@@ -239,14 +230,6 @@ function decodeError(response: IncomingMessage, body: string): AppError {
       `unexpected response from the head (HTTP ${response.statusCode}): ${body.slice(0, 200)}`,
     );
   return new AppError(code as ErrorCode, detail, { errors, reason, hint });
-}
-
-/** Requests are typed from this release's routes, so only an older head can lack a route or reject a field as unknown. */
-function isFromOlderHead({ detail = "", errors = [] }: Partial<ProblemDetails>): boolean {
-  const lacksRoute = /^there is no [A-Z]+ \/api\/v1\//.test(detail);
-  return (
-    lacksRoute || errors.some((error) => error.path.length === 1 && error.message === "is not a known field")
-  );
 }
 
 function parseObject(body: string): object | undefined {

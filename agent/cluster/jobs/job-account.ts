@@ -44,8 +44,6 @@ export class JobAccount {
   onOver: () => void = () => undefined;
   /** Is called if the connection to a detached job's node breaks. */
   onOutOfSight: () => void = () => undefined;
-  /** The node of a detached job, if that lists it under an ID of its own. */
-  foreignNode: string | undefined;
   /** The CPU time of the runs and parts that have ended. */
   cpuSeconds = 0;
   readonly #ports = new Set<JobPort>();
@@ -136,7 +134,7 @@ export class JobAccount {
     run.port = await start({
       frame: (type, payload) => {
         if (type === frame.started) {
-          this.#started(node, payload);
+          this.#started(node);
           if (!this.isOver) run.limit = new TimeLimit(deadlineIn(timeoutMs), signal);
         } else if (type === frame.moved) this.start(Buffer.from(payload).toString());
         else if (type === frame.exit || type === frame.error) finish();
@@ -163,16 +161,9 @@ export class JobAccount {
     return { send: (type, payload) => port.send(type, payload), kill };
   }
 
-  #started(node: string, payload: Uint8Array): void {
-    const [id] = Buffer.from(payload).toString().split("\0");
+  #started(node: string): void {
     const { detached, ledger } = this.options;
     if (detached !== true) return this.start(node);
-    if (id !== this.id) {
-      // A node that does not use the job's ID keeps no record of it either.
-      this.foreignNode = node;
-      this.start(node);
-      return;
-    }
     this.hasStarted = true;
     // A migratable job that starts here has taken over its record already.
     if (node !== this.options.node()) ledger.handOver(this.id, node);
@@ -190,7 +181,7 @@ export class JobAccount {
   #lost(node: string, reason: string): void {
     const { detached, ledger } = this.options;
     if (this.isOver) return this.onOutOfSight();
-    if (reason.includes(noPlace) || (this.isRetried && this.foreignNode === undefined)) {
+    if (reason.includes(noPlace) || this.isRetried) {
       this.pending = { outcome: this.hasStarted || this.isRetried ? "lost" : "not-started", reason };
       if (detached === true) this.remember({ sentTo: undefined });
     } else if (detached === true && !this.hasStarted) {

@@ -269,13 +269,13 @@ export class SubmittedJobs {
     const home = this.#deps.node();
     return [...this.#jobs.values()].flatMap((job) => {
       const { uid, command, process, detached } = job.origin;
-      const { id, foreignNode, hasStarted, isOver } = job.account;
+      const { id, hasStarted, isOver } = job.account;
       const runs = job.role !== "client" && process !== undefined && isAlive(process);
       const waits = job.waiting > 0 || (detached && job.role === "client" && !hasStarted);
-      if (isOver || (!runs && !waits && foreignNode === undefined)) return [];
+      if (isOver || (!runs && !waits)) return [];
       return {
         id,
-        node: foreignNode ?? home,
+        node: home,
         home,
         uid,
         user: userName(uid),

@@ -18,15 +18,7 @@ import { identitiesOf } from "./job-group.ts";
 import { type TemporaryTree, totalOf } from "./local-files.ts";
 import { directReader } from "./proc-reader.ts";
 import { chooseFirstPid, sharedPid } from "./process-ids.ts";
-import {
-  abilities,
-  linkMessage,
-  moveMessage,
-  noBytes,
-  notBetter,
-  type Offer,
-  decodeUtf8,
-} from "./protocol.ts";
+import { linkMessage, moveMessage, noBytes, notBetter, type Offer, decodeUtf8 } from "./protocol.ts";
 import { watchRestore } from "./restore-progress.ts";
 import { stepTarget, type TargetEffect, type TargetEvent, targetStart } from "./target-machine.ts";
 import { spaceRefusal, TreeReceiver } from "./temporary-files.ts";
@@ -116,7 +108,7 @@ export class IncomingMove {
     const state = this.#state;
     switch (effect) {
       case "accept":
-        return void this.#channel.send(moveMessage.accepted, Buffer.from(abilities));
+        return void this.#channel.send(moveMessage.accepted, noBytes);
       case "restore":
         return this.#step(() => this.#restore());
       case "confirmHome":

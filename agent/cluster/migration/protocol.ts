@@ -90,7 +90,6 @@ export const moveMessage = {
   trees: 7,
   /** Source: a part of the tar archive of those files. */
   archive: 8,
-  /** Target: `abilities`. */
   accepted: 16,
   listening: 17,
   restored: 18,
@@ -102,9 +101,6 @@ export const moveMessage = {
   /** Target: the restore is still copying memory. */
   progress: 22,
 } as const;
-
-/** A source of the previous release moves no job to a target that does not list these. */
-export const abilities = "temporary-files own-proc locks";
 
 /** Messages between the home node and a node that has the job, besides the job's own frames (local/frames.ts). */
 export const linkMessage = {

@@ -115,7 +115,5 @@ void run_add_request(const struct run *run, struct buffer *request) {
   json_flag(request, "verbose", options->verbose);
   json_flag(request, "now", options->now);
   json_flag(request, "terminal", isatty(STDERR_FILENO));
-  /* The head's agent can be older than this program, and runs the command of a question that lacks this flag. */
-  json_flag(request, "only", options->why);
   buffer_add8(request, '}');
 }

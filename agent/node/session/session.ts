@@ -201,7 +201,6 @@ export class Session {
     const report = { ...this.#sampler.next(clock.nowMs(), clock.uptimeSeconds()) };
     if (updates) report.updates = updates;
     if (secrets) report.secrets = secrets;
-    report.takesTasks = true;
     return report;
   }
 

@@ -5,7 +5,6 @@ import { editGroup } from "../../state/inventory/edit.ts";
 import { replaceGroups } from "../../state/inventory/group-references.ts";
 import { removalWarnings } from "../../state/inventory/list-edits.ts";
 import { keptContentWarnings } from "../../state/inventory/node-files.ts";
-import { listEdits } from "../../state/inventory/request-text.ts";
 import { validateChange } from "../../state/inventory/validate/change.ts";
 import { below, ErrorList } from "../../state/inventory/validate/report.ts";
 import { validateBackends } from "../../state/inventory/validate/services.ts";
@@ -169,9 +168,7 @@ export class GroupUseCases {
     const { dryRun = false } = request;
     const { after, updated } = editGroup(before, request, view);
     refuseOverwrites?.("group", [{ before, after }], request);
-    // Releases have reported every other request as a change, even if the group already had its values.
-    const isListEdit = listEdits.some((field) => request[field] !== undefined);
-    const isUnchanged = isListEdit && updated.length === 0 && isEmptyDiff(diffGroup(before, after, allFiles));
+    const isUnchanged = updated.length === 0 && isEmptyDiff(diffGroup(before, after, allFiles));
     const change = { ...noChange, updated, savedGroups: isUnchanged ? [] : [{ before, after }] };
     const fileWarnings = await this.#inventory.validate(change);
     const warnings = [

@@ -206,9 +206,8 @@ export class ImageLibrary {
     }
     const images = catalog.list().filter((image) => image.name === name);
     const reasons = images.length === 0 ? [] : this.#whyNeeded(name, images);
-    // Earlier releases refused every bare name with this code, and so with exit status 2.
     if (reasons.length > 0) {
-      throw new AppError("invalid", `${name} is in use: ${reasons.join("; ")}`, {
+      throw new AppError("conflict", `${name} is in use: ${reasons.join("; ")}`, {
         hint: `end these uses first, or remove only its old versions: provision collect-images ${name}`,
       });
     }

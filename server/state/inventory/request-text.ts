@@ -35,12 +35,7 @@ type CommonText = {
 } & Pick<CommonFields, (typeof listEdits)[number] | "privateFiles" | "nodeFiles">;
 
 /** The fields that change single items of a list. */
-export const listEdits = [
-  "addGroups",
-  "removeGroups",
-  "addKernelArguments",
-  "removeKernelArguments",
-] as const;
+const listEdits = ["addGroups", "removeGroups", "addKernelArguments", "removeKernelArguments"] as const;
 
 /** Paths of settings to remove. */
 type UnsetText = { unset?: readonly string[] };

@@ -43,9 +43,8 @@ test("a command, its dry run, its JSON, its history and the plan show the value 
   assert.equal(await run(command), `${lines.join("\n")}\nchanged: compute\n`);
   assert.deepEqual((await run("history 3")).trimEnd().split("\n  ").slice(1), lines);
   assert.equal(await run("set-group compute --add-kernel-argument hugepages=16"), "unchanged: compute\n");
-  // Releases have reported this as a change, and numbered it.
-  assert.equal(await run(command), "changed: compute\n");
-  assert.match(await run("history 4"), /changed group compute/);
+  assert.equal(await run(command), "unchanged: compute\n");
+  assert.equal(JSON.parse(await run("history --json")).changes.length, 3);
 });
 
 test("only a dry run shows the lines of a file, and never those of a secret", async (t) => {

@@ -1,4 +1,3 @@
-import { AppError } from "../../../base/lib/errors.ts";
 import type { EventResponse } from "../../../state/model/responses/events.ts";
 import type { NodeResponse } from "../../../state/model/responses/nodes.ts";
 import { type BootStep, bootSteps, type Phase, stepIndex } from "../../../state/model/phase.ts";
@@ -87,8 +86,7 @@ async function askHead(paths: LabPaths, state: LabState, connect: ConnectHead): 
     const limit = Math.max(1, state.machines.length) * eventsPerMachine;
     const [{ nodes }, { events }] = await Promise.all([head.nodes(), head.events(undefined, limit)]);
     return { nodes, events };
-  } catch (error) {
-    if (error instanceof AppError && error.reason?.code === "older-head") throw error;
+  } catch {
     return undefined;
   }
 }

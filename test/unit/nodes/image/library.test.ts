@@ -134,7 +134,7 @@ describe("remove", () => {
     );
     await assert.rejects(
       library.remove("debian-13", false),
-      refusal("invalid", /debian-13 is in use: .*running on n003/),
+      refusal("conflict", /debian-13 is in use: .*running on n003/),
     );
     assert.equal((await library.remove(`debian-13@${c}`, true)).freedBytes, 10);
     assert.ok(existsSync(path.join(store, "debian-13", c)));

@@ -145,12 +145,12 @@ describe("session with the head", timeLimit(60), () => {
     assert.deepEqual(first, {
       path: "POST /report",
       secret,
-      body: { uptimeSeconds: 60, load, hardware, takesTasks: true },
+      body: { uptimeSeconds: 60, load, hardware },
     });
     assert.deepEqual(second, {
       path: "POST /report",
       secret,
-      body: { uptimeSeconds: 62, load, takesTasks: true },
+      body: { uptimeSeconds: 62, load },
     });
     assert.equal(head.connections, 1);
     assert.deepEqual(agent.lines, [
