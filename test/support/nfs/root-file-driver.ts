@@ -65,9 +65,9 @@ const afterTakeover = await waiting;
 const resumedMs = Math.round(performance.now() - startedMs);
 
 const check = rootDamage();
-const problemsBefore = check(false);
+const problemsBefore = check();
 const damaged = await lastLineOf("d");
-const problems = check(false);
+const problems = check();
 
 await shell("umount /sysroot; DM_DISABLE_UDEV=1 dmsetup remove provision-root");
 await second.server.stop();
