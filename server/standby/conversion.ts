@@ -8,6 +8,7 @@ import { generateMemberKey, memberIdOf, publicKeyOf } from "./certificates.ts";
 import { etcdVersion } from "./etcd-program.ts";
 import { etcdSpaceBytes } from "./describe-pair.ts";
 import { createInvitations } from "./invitation.ts";
+import { checkPairOwnsServer } from "../netboot/nfs/standby.ts";
 import { checkPorts, checkSpace, machineName } from "./preflight.ts";
 import { found, foundingRoster } from "./transitions.ts";
 
@@ -43,6 +44,7 @@ export async function planConversion(
     );
   checkSpace(config.stateDirectory, etcdSpaceBytes, "etcd");
   await checkPorts();
+  await checkPairOwnsServer(config, searchPath, { isServing: true });
   // The command installs etcd after its dry run.
   if (!dryRun) await etcdVersion(searchPath);
   const { stored, invitations } = createInvitations(self, ["head", "witness"], expiresAtMs);

@@ -21,6 +21,7 @@ import { etcdVersion } from "./etcd-program.ts";
 import { etcdSpaceBytes } from "./describe-pair.ts";
 import type { Invitation } from "./invitation.ts";
 import { memberFiles, memberPorts, type Membership, writeMembership } from "./membership.ts";
+import { checkPairOwnsServer } from "../netboot/nfs/standby.ts";
 import { checkPorts, checkSpace, machineName, usedBytes } from "./preflight.ts";
 import { removeSourceMarker } from "./source-marker.ts";
 import { retire } from "./transitions.ts";
@@ -81,6 +82,7 @@ export async function planJoin(options: JoinOptions): Promise<JoinPlan> {
   const head = offer.site && (await adaptSite(offer.site, address, options));
   const stateDirectory = head?.config.stateDirectory ?? options.stateDirectory ?? defaultStateDirectory;
   checkSpace(stateDirectory, etcdSpaceBytes, "etcd");
+  if (head !== undefined) await checkPairOwnsServer(head.config, searchPath, { isServing: false });
 
   const commit = async (): Promise<Membership> => {
     const own = await etcdVersion(searchPath);

@@ -10,6 +10,8 @@ import { mayBeRunning } from "../state/model/root-readers.ts";
 import type { NfsNodes } from "../netboot/nfs/clients.ts";
 import type { NfsServer } from "../netboot/nfs/server.ts";
 import { atStart, type Component } from "../state/host/components.ts";
+import { reportOf } from "../state/problems/component-report.ts";
+import { ofHead } from "../state/problems/open-problem.ts";
 import { endpoint } from "./boot-servers.ts";
 import type { Core } from "./core.ts";
 
@@ -38,14 +40,25 @@ export function nfsComponent(config: Config, nfs: NfsServer): Component {
       const restarted = restarts === 0 ? "" : `, restarted ${restarts} time${restarts === 1 ? "" : "s"}`;
       const detail = `${server}${restarted}${message === undefined ? "" : `: ${message}`}`;
       const counters = { restarts, ...(unconfined ? { unconfined: 1 } : {}) };
-      return { state, detail, counters, problems: state === "running" ? problems : [] };
+      if (state === "running")
+        return { state: reportOf(server, problems).state ?? state, detail, counters, problems };
+      // Without a problem of its own, a server that is down gets the general one.
+      return { state, detail, counters, problems: problems.filter(({ kind }) => kind === "nfs-service") };
     },
+    isUnchecked: ({ kind }) => (kind === "exports" || kind === "root-export") && nfs.status().isUnchecked,
   };
 }
 
 export function nfsProblems(nfs: NfsServer): BootProblem[] {
-  const { state, message } = nfs.status();
-  if (state === "running") return [];
+  const { state, message, problems } = nfs.status();
+  const named = problems
+    .filter(({ kind }) => kind === (state === "running" ? "root-export" : "nfs-service"))
+    .map((problem): BootProblem => ({
+      stops: "root",
+      message: problem.text,
+      hint: ofHead("nfs", problem).remedy,
+    }));
+  if (state === "running" || named.length > 0) return named;
   return [
     {
       stops: "root",

@@ -8,6 +8,7 @@ import { parseListen } from "../state/model/http-service.ts";
 import { cachedFind } from "../state/model/image.ts";
 import type { ClusterNode } from "../state/model/node.ts";
 import type { PairProblem } from "../state/model/responses/heads.ts";
+import { runningPhases } from "../state/model/root-readers.ts";
 import { portableSinceMs } from "../netboot/nfs/portable-roots.ts";
 import type { Core } from "./core.ts";
 
@@ -23,8 +24,6 @@ const rootCauses = {
   ],
   boot: ["the boot was before the heads were paired", "provision reboot RANGE"],
 } as const;
-
-const runningPhases: ReadonlySet<string> = new Set(["starting", "root", "up"]);
 
 /** Returns the running nodes whose NFS file handles only this head can resolve. */
 export function rootProblems({

@@ -24,6 +24,7 @@ import { architectureChecks } from "./architecture-checks.ts";
 import { firewallChecks } from "./firewall-checks.ts";
 import { heartbeatChecks } from "./heartbeat-check.ts";
 import { localeChecks } from "./locale-check.ts";
+import { pendingTuningChecks } from "./nfs-checks.ts";
 import { pathChecks } from "./path-checks.ts";
 import { selinuxChecks } from "./selinux-checks.ts";
 import { timeZoneChecks } from "./time-zone-check.ts";
@@ -48,6 +49,7 @@ export const featureChecks: readonly ((
   facts: DoctorFacts,
 ) => readonly Check[] | Promise<readonly Check[]>)[] = [
   ...(await loadAll("checks")).map(({ checks }) => checks),
+  ({ searchPath }) => pendingTuningChecks(searchPath),
   pathChecks,
   ({ config, searchPath }) => firewallChecks(config, searchPath),
   () => selinuxChecks(),

@@ -13,7 +13,7 @@ import type { UdpListener } from "../../base/net/udp-listeners.ts";
 import { installHint } from "../../base/os/system-packages.ts";
 import { type Check, fail, ok, warn } from "../../state/model/check.ts";
 import { kernelArgumentChecks } from "./kernel-argument-checks.ts";
-import { exportChecks, kernelServerAdvice, nfsAccessChecks } from "./nfs-checks.ts";
+import { exportChecks, kernelServerAdvice, movedFileChecks, nfsAccessChecks } from "./nfs-checks.ts";
 import type { DhcpSearch } from "./other-servers.ts";
 import { problemChecks } from "./problem-checks.ts";
 
@@ -186,6 +186,7 @@ function nfsServerChecks(config: Config, facts: HeadFacts): Check[] {
   return [
     ok("nfs server", nfsNames[backend] ?? backend),
     ...(backend === "ganesha" ? kernelServerAdvice(config, nfs.kernel) : []),
+    ...(backend === "kernel" ? movedFileChecks(config) : []),
   ];
 }
 

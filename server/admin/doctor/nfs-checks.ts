@@ -1,5 +1,10 @@
+import { existsSync } from "node:fs";
 import { installHint } from "../../base/os/system-packages.ts";
+import { runIn } from "../../netboot/nfs/backend.ts";
 import type { ServersFound } from "../../netboot/nfs/choice.ts";
+import { runningThreads } from "../../netboot/nfs/kernel-threads.ts";
+import { unprotectedExports } from "../../netboot/nfs/open-files.ts";
+import { pendingValues, tuningFile } from "../../netboot/nfs/service-tuning.ts";
 import type { Config } from "../../state/config/config.ts";
 import { exportProblem } from "../../state/config/export-directory.ts";
 import { type Check, fail, ok, warn } from "../../state/model/check.ts";
@@ -48,4 +53,25 @@ export function exportChecks({ exports }: Config): Check[] {
     const access = each.access === "rw" ? "read-write" : "read-only";
     return ok(name, each.mountPoint === undefined ? access : `${access}, mounted at ${each.mountPoint}`);
   });
+}
+
+/** Notes the values that the machine's NFS service has not read yet. Nodes work without them, so this is no warning. */
+export async function pendingTuningChecks(searchPath: string): Promise<Check[]> {
+  const pending =
+    existsSync(tuningFile) && runningThreads() > 0 ? await pendingValues(runIn(searchPath)) : [];
+  if (pending.length === 0) return [];
+  return [ok("nfs settings", `the next start of nfs-server.service applies ${pending.join(", ")}`)];
+}
+
+/** Names the exports of the kernel's server in which a job can lose a file that was moved. */
+export function movedFileChecks({ sharedDirectory, sharedSource, exports }: Config): Check[] {
+  const shared = sharedSource === undefined ? (sharedDirectory ?? []) : [];
+  const writable = exports.filter(({ source, access }) => source === undefined && access === "rw");
+  return unprotectedExports([shared, writable.map(({ path }) => path)].flat()).map(({ directory, type }) =>
+    warn(
+      `export ${directory}`,
+      `on ${type}, a job's open file that was moved to another directory fails when the head reboots`,
+      `give ${directory} a file system of its own`,
+    ),
+  );
 }

@@ -4,6 +4,8 @@ import { isDeepStrictEqual } from "node:util";
 import { AppError } from "../../base/lib/errors.ts";
 import { removeHint } from "../../base/os/system-packages.ts";
 import { exportsFile } from "../../netboot/nfs/kernel.ts";
+import { lookUpCommand } from "../../netboot/nfs/open-files.ts";
+import { tuningFile } from "../../netboot/nfs/service-tuning.ts";
 import { unitDirectory } from "../../paths.ts";
 import { applyFeature, type Change, installedFeatures, undoFeature } from "./changes.ts";
 import { readState } from "./files.ts";
@@ -46,11 +48,20 @@ const sysctlText = `# Written by provision install. To override a value, set it 
 # The head needs a neighbour (ARP) entry for each node. By default, Linux drops packets above 1,024 entries.
 ${sysctlPrefixes.map((prefix) => `-${prefix}.gc_thresh2 = 131072\n-${prefix}.gc_thresh3 = 262144\n`).join("")}`;
 
+const nfsDropIn = `${dirname(localUnit)}/nfs-server.service.d/provision.conf`;
+
+const nfsDropInText = `# Written by provision install. The kernel accepts a node's handle of a moved file only after the file's path has been looked up.
+[Service]
+ExecStartPre=-/bin/sh -c '${lookUpCommand().args.at(-1)}'
+`;
+
 const commonChanges: readonly Change[] = [
   { type: "group", name: "provision" },
   { type: "file", path: sysctlFile, content: sysctlText },
-  // The head writes its exports there while it uses the kernel's NFS server.
+  // The head writes its exports and settings there while it uses the kernel's NFS server.
   { type: "directory", path: dirname(exportsFile) },
+  { type: "directory", path: dirname(tuningFile) },
+  { type: "file", path: nfsDropIn, content: nfsDropInText },
 ];
 
 /** Installs the head, or updates an installation of any kind to this one. */

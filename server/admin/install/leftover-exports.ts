@@ -1,14 +1,17 @@
 import { exportsFile, unexportListed } from "../../netboot/nfs/kernel.ts";
+import { openFilesList } from "../../netboot/nfs/open-files.ts";
+import { tuningFile } from "../../netboot/nfs/service-tuning.ts";
 import { removeFile } from "./files.ts";
 import type { Session } from "./session.ts";
 
-/** Removes the exports that a stopped or crashed head has left in the kernel's NFS server for its nodes. */
+/** Removes the exports and the files that a stopped or crashed head has left for the kernel's NFS server. */
 export async function removeLeftoverExports(session: Session, searchPath = ""): Promise<void> {
   const { root, dryRun } = session;
-  if (!root.exists(exportsFile)) return;
-  const listed = root.locate(exportsFile);
-  if (root.isThisMachine && !dryRun) await unexportListed(listed, searchPath);
-  if (!dryRun) removeFile(listed);
-  session.removed.add(listed);
-  session.report({ action: "remove", type: "file", name: exportsFile });
+  if (root.isThisMachine && !dryRun && root.exists(exportsFile))
+    await unexportListed(root.locate(exportsFile), searchPath);
+  for (const file of [exportsFile, tuningFile, openFilesList].filter((each) => root.exists(each))) {
+    if (!dryRun) removeFile(root.locate(file));
+    session.removed.add(root.locate(file));
+    session.report({ action: "remove", type: "file", name: file });
+  }
 }

@@ -32,6 +32,8 @@ function openLibc() {
     llistxattr: { arguments: ["buffer", "buffer", "u64"], return: "i64" },
     lgetxattr: { arguments: ["buffer", "buffer", "buffer", "u64"], return: "i64" },
     lsetxattr: { arguments: ["buffer", "buffer", "buffer", "u64", "i32"], return: "i32" },
+    name_to_handle_at: { arguments: ["i32", "buffer", "buffer", "buffer", "i32"], return: "i32" },
+    open_by_handle_at: { arguments: ["i32", "buffer", "i32"], return: "i32" },
     __errno_location: { arguments: [], return: "pointer" },
   }).functions;
 }

@@ -1,4 +1,6 @@
+import { AppError } from "../../base/lib/errors.ts";
 import { execa } from "../../base/os/execa.ts";
+import type { Explanation } from "../../state/model/explanation.ts";
 import type { Command, ProcessIdentity } from "../../base/os/processes.ts";
 
 /**
@@ -22,10 +24,12 @@ export type NfsBackend = {
   prepare: () => Promise<void>;
   /** Restores exports that were removed while the server runs. */
   repair: () => Promise<void>;
-  /** Applies the current clients without interrupting any. Returns false if they were unchanged. */
-  update: (pid: number) => Promise<boolean>;
-  /** Returns why an export is missing or has an outdated list of clients. `update` retries it. */
-  problem?: () => string | undefined;
+  /** Applies the current clients without interrupting any. `pid` is the command's process. Returns false if they were unchanged. */
+  update: (pid: number | undefined) => Promise<boolean>;
+  /** Returns why exports are missing or have an outdated list of clients, by their paths. `update` retries them. */
+  refusals?: () => ReadonlyMap<string, string>;
+  /** Returns the server's own reason for not serving an export, if it has given one. */
+  explain: (path: string) => Explanation | undefined;
   /** Removes what remains after the process has ended. */
   release: () => Promise<void>;
 };
@@ -52,4 +56,14 @@ export function runIn(searchPath: string): Run {
       output: result.all === "" ? (result.shortMessage ?? "") : result.all,
     };
   };
+}
+
+export async function runOrThrow(run: Run, command: Command): Promise<void> {
+  const { exitCode, output } = await run(command);
+  if (exitCode === 0) return;
+  const line = [command.file, ...command.args.slice(0, 20)].join(" ");
+  const detail = output.trim() === "" ? `exit status ${exitCode}` : output.trim();
+  throw new AppError("environment", `"${line}" failed: ${detail}`, {
+    hint: 'set nfs.backend to "ganesha" to use NFS-Ganesha instead of the kernel NFS server',
+  });
 }

@@ -12,17 +12,19 @@ const failure = "cannot update the list of NFS clients";
 type ClientUpdatesDeps = {
   backend: Pick<NfsBackend, "update">;
   status: () => SupervisorStatus;
+  /** True if another program starts the server, which must then find current exports. */
+  updatesWhileDown?: boolean;
   log: Log;
 };
 
 /** Applies changes of the client list to the running NFS server. */
-export function updateClients({ backend, status, log }: ClientUpdatesDeps): Loop {
+export function updateClients({ backend, status, updatesWhileDown = false, log }: ClientUpdatesDeps): Loop {
   const pauseMs = (updated?: boolean): number =>
     updated === undefined ? retryMs : updated ? afterUpdateMs : checkIntervalMs;
   return every({ pauseMs, now: true, log, failure: `${failure}; retrying` }, () => {
     const { state, pid } = status();
     // A Ganesha that is still starting would be killed by the reload signal.
-    return state === "running" && pid !== undefined && backend.update(pid);
+    return (state === "running" || updatesWhileDown) && backend.update(pid);
   });
 }
 

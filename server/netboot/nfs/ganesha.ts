@@ -4,7 +4,8 @@ import net from "node:net";
 import path from "node:path";
 import { AppError, errnoOf } from "../../base/lib/errors.ts";
 import { ownerOfPort } from "../../base/net/port-owner.ts";
-import { replaceFile } from "../../base/os/files.ts";
+import { readOrEmpty, replaceFile } from "../../base/os/files.ts";
+import type { Explanation } from "../../state/model/explanation.ts";
 import type { NfsBackend } from "./backend.ts";
 import type { NfsClients } from "./clients.ts";
 import { type NfsExports, withRoots } from "./exports.ts";
@@ -62,15 +63,24 @@ export function ganeshaBackend(options: {
     },
     update: async (pid) => {
       const current = clients();
-      if (current === applied) return false;
+      if (current === applied || pid === undefined) return false;
       writeConfig(current);
       process.kill(pid, "SIGHUP");
       applied = current;
       return true;
     },
+    explain: (exported) => loggedFailure(readOrEmpty(files.log), exported),
     repair: async () => undefined,
     release: async () => undefined,
   };
+}
+
+/** Returns the last error about an export in Ganesha's log (init_export_root in src/support/exports.c). */
+export function loggedFailure(log: string, exported: string): Explanation | undefined {
+  const line = log
+    .split("\n")
+    .findLast((each) => each.includes(" :CRIT :") && each.split(/[\s=,()]/).includes(exported));
+  return line === undefined ? undefined : { message: `NFS-Ganesha: ${line.split(" :CRIT :")[1]}` };
 }
 
 /** Ganesha itself would only write of it into its log. */

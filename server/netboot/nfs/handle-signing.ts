@@ -4,8 +4,10 @@ import path from "node:path";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { execa } from "../../base/os/execa.ts";
 import { replaceFile, replaceWithAsync } from "../../base/os/files.ts";
+import type { SupervisorStatus } from "../../base/os/supervisor.ts";
 import { prebuiltHandleSigner, templateDirectory } from "../../paths.ts";
 import type { NfsExports } from "./exports.ts";
+import { isOwnFileSystem } from "./mounts.ts";
 
 /** Both are compiled into the one library that is preloaded into Ganesha. */
 const sources = ["sign-handles.c", "node-groups.c"].map((name) =>
@@ -42,7 +44,7 @@ export async function compileHandleSigner(library: string): Promise<void> {
 }
 
 /** Returns true if Ganesha has issued signed file handles from this directory, so that it must continue to. */
-export function hasHandleKey(directory: string): boolean {
+function hasHandleKey(directory: string): boolean {
   return existsSync(path.join(directory, keyName));
 }
 
@@ -74,11 +76,43 @@ export async function prepareHandleSigning(
 }
 
 /** Returns true if the Ganesha in `directory` has loaded the library. The dynamic linker skips one that it cannot load. */
-export function signsHandles(pid: number, directory: string): boolean {
+function signsHandles(pid: number, directory: string): boolean {
   try {
     return readFileSync(`/proc/${pid}/maps`, "utf8").includes(`/${libraryPrefix}`);
   } catch {
     // Reading the maps needs CAP_SYS_PTRACE, which the systemd service does not have.
     return hasHandleKey(directory);
   }
+}
+
+/**
+ * Returns the environment that makes Ganesha sign its file handles, or an empty one if running nodes have unsigned ones.
+ * @throws AppError if it cannot sign them, and a guessed handle could leave the exports
+ */
+export async function ganeshaEnvironment(
+  directory: string,
+  exports: NfsExports,
+  isInUse: boolean,
+): Promise<Record<string, string>> {
+  if (hasHandleKey(directory)) return await prepareHandleSigning(directory, exports);
+  if (isInUse) return {};
+  return await prepareHandleSigning(directory, exports).catch((error: unknown) => {
+    if (needsSignatures(exports)) throw error;
+    return {};
+  });
+}
+
+function needsSignatures({ directories }: NfsExports): boolean {
+  return directories.some((each) => !isOwnFileSystem(each.path));
+}
+
+/** Returns true if a guessed file handle can reach files outside the exports of a running Ganesha. */
+export function isUnconfined(
+  { state, pid }: SupervisorStatus,
+  exports: NfsExports,
+  directory: string,
+): boolean {
+  return (
+    state === "running" && pid !== undefined && !signsHandles(pid, directory) && needsSignatures(exports)
+  );
 }

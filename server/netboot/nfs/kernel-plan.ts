@@ -28,7 +28,7 @@ const connectionsPerThread = 20;
 const threadsPer = { node: 8, cpu: 8 };
 
 /** A node that comes back after a restart of the server has this long to claim its locks; others wait meanwhile. */
-const graceSeconds = 10;
+export const graceSeconds = 10;
 
 /** With `managesGroups`, mountd looks up each user's groups. Without it, /etc/nfs.conf decides whether it does. */
 export function kernelPlan(exports: NfsExports, managesGroups = false): KernelPlan {
@@ -74,10 +74,10 @@ export function exportEntries(
 /**
  * exports(5). `secure`: only root on a node may state which user a request is from. `fsid`: file handles survive a reboot
  * of the head, also on file systems without a UUID. `subtree_check`: without it, a guessed file handle reaches any file
- * on the same file system. It changes the handle of a file that is moved to another directory, so it is omitted for a
- * writable export that is a whole file system. A root file has its own file system, and needs no check either.
- * `mountpoint`: until the head has mounted a root file after a reboot, mountd delays requests instead of rejecting them
- * (support/export/cache.c of nfs-utils).
+ * on the same file system. It changes the handle of a file that is moved to another directory (open-files.ts), so it is omitted
+ * for a writable export that is a whole file system. A root file has its own file system, and needs no check either.
+ * `mountpoint`: until a file system is mounted after a reboot, mountd delays requests instead of rejecting them or serving the
+ * directory below it (support/export/cache.c of nfs-utils).
  */
 function exportOptions(directory: ExportedDirectory, isWholeFileSystem: boolean): string {
   return [
@@ -91,7 +91,7 @@ function exportOptions(directory: ExportedDirectory, isWholeFileSystem: boolean)
     (directory.access === "rw" || directory.isRootFile) && isWholeFileSystem
       ? "no_subtree_check"
       : "subtree_check",
-    ...(directory.isRootFile ? ["mountpoint"] : []),
+    ...(directory.isRootFile || isWholeFileSystem ? ["mountpoint"] : []),
     `fsid=${identityOfPath(directory.path)}`,
   ].join(",");
 }

@@ -1,18 +1,13 @@
 import { createHash } from "node:crypto";
-import { closeSync, existsSync, mkdirSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import path from "node:path";
 import pLimit from "p-limit";
-import { AppError, messageOf, orUndefined } from "../../base/lib/errors.ts";
+import { messageOf } from "../../base/lib/errors.ts";
 import { readOrEmpty } from "../../base/os/files.ts";
-import {
-  type Command,
-  daemonsNamed,
-  openFilesOf,
-  type ProcessIdentity,
-  runsCommand,
-} from "../../base/os/processes.ts";
-import { type NfsBackend, type Run, runIn } from "./backend.ts";
+import { daemonsNamed, openFilesOf, type ProcessIdentity, runsCommand } from "../../base/os/processes.ts";
+import type { Explanation } from "../../state/model/explanation.ts";
+import { type NfsBackend, type Run, runIn, runOrThrow } from "./backend.ts";
 import type { NfsClients } from "./clients.ts";
 import { type NfsExports, withRoots } from "./exports.ts";
 import {
@@ -24,6 +19,9 @@ import {
   writeExportsFile,
 } from "./kernel-exports.ts";
 import { controlDirectory, exportEntries, kernelPlan, threadsFor } from "./kernel-plan.ts";
+import { announceMountd, KernelThreads, type ServerOwner } from "./kernel-threads.ts";
+import { type ExportFiles, otherExports, replacedRoot } from "./machine-exports.ts";
+import { noService, type ServiceState } from "./machine-service.ts";
 import { isOwnFileSystem } from "./mounts.ts";
 import { withSystemDirectories } from "./servers-found.ts";
 
@@ -46,20 +44,22 @@ const flushDelaysMs = [1000, 10_000];
 const retryDelayMs = { first: 5000, max: 300_000 };
 
 export type KernelBackend = NfsBackend & {
+  /** Decides who owns the server. Without this call, the head does. */
+  chooseOwner: (service: ServiceState) => ServerOwner;
+  threads: () => number;
   /** Returns the open files of the processes that `findForeign` has found last. */
   foreignFiles: () => string[];
   /** Returns true if the last `release` with this state directory has left the exports in place. */
   hasKeptExports: () => boolean;
+  /** Returns true if a head with this state directory has used the kernel's server since the last `forget`. */
+  wasUsed: () => boolean;
   /** Like `release`, but always removes the exports. Running nodes lose their root. */
   withdraw: () => Promise<void>;
-  /** Removes the exports file, and leaves the running server to the administrator. */
+  /** Removes the head's files, and leaves the running server to the administrator. */
   forget: () => void;
 };
 
-/**
- * The kernel's NFS server. A machine has only one, and its own NFS service may have started the threads. The head then
- * only adds its exports and raises the connection limit.
- */
+/** The kernel's NFS server. A machine has only one. If its own NFS service owns it, the head only adds its exports and raises the connection limit. */
 export function kernelBackend(options: {
   exports: NfsExports;
   clients: () => NfsClients;
@@ -68,9 +68,10 @@ export function kernelBackend(options: {
   groupsVersion?: () => string | undefined;
   directory: string;
   run: Run;
+  service?: () => Promise<ServiceState>;
   /** nfsd's control files; elsewhere in tests. */
   control?: string;
-  exportsFile: string;
+  files: ExportFiles;
   /** Ends the grace period of new threads at once, because the recorded clients have used another head since. */
   skipsGrace?: boolean;
   /** Returns true if nodes will continue to read their roots from this machine after the head has stopped. */
@@ -78,39 +79,28 @@ export function kernelBackend(options: {
   elapsedMs?: () => number;
   cpus?: number;
 }): KernelBackend {
-  const { exports, clients, directory, run, exportsFile: listed } = options;
-  const { elapsedMs = () => performance.now() } = options;
+  const { exports, clients, directory, run, files, control = controlDirectory } = options;
+  const {
+    elapsedMs = () => performance.now(),
+    service = async () => noService,
+    skipsGrace = false,
+  } = options;
   const plan = kernelPlan(exports, options.managesGroups);
-  const control = options.control ?? controlDirectory;
-  const marker = path.join(directory, "kernel-threads-are-ours");
+  const threads = new KernelThreads({
+    plan,
+    port: exports.port,
+    directory,
+    control,
+    run,
+    service,
+    skipsGrace,
+  });
   const keptMarker = path.join(directory, "kernel-exports-were-kept");
-  const mark = `${bootId()} ${plan.startThreads.args.join(" ")}`;
-  const must = (command: Command): Promise<void> => runOrThrow(run, command);
-  const startThreads = async (): Promise<void> => {
-    if (runningThreads(control) > 0) {
-      if (!isOurs(marker)) {
-        checkForeignPort(control, exports.port);
-        return;
-      }
-      if (readOrEmpty(marker) === mark) return;
-      // A previous head with a different configuration was killed. Only new threads pick up the address and port.
-      await must(plan.stopThreads);
-    }
-    announceMountd(control);
-    await must(plan.startThreads);
-    mkdirSync(directory, { recursive: true, mode: 0o700 });
-    writeFileSync(marker, mark);
-    // Newer kernels fail with EBUSY if they have begun no grace period (fs/nfsd/nfs4state.c, nfsd4_force_end_grace).
-    if (options.skipsGrace === true)
-      orUndefined(() => writeFileSync(path.join(control, "v4_end_grace"), "Y\n"));
-  };
-  const raiseLimits = async (current: NfsClients): Promise<void> => {
+  let owner: ServerOwner = "head";
+  const raiseConnectionLimit = (current: NfsClients): void => {
     const limit = path.join(control, "max_connections");
     const wanted = Math.max(minConnections, current.connections);
     if (existsSync(limit) && Number(readOrEmpty(limit)) < wanted) writeFileSync(limit, `${wanted}\n`);
-    const threads = threadsFor(current, options.cpus ?? availableParallelism());
-    if (isOurs(marker) && runningThreads(control) < threads)
-      await must({ file: "rpc.nfsd", args: [String(threads)] });
   };
   let applied: NfsClients | undefined;
   let flushesAtMs: number[] = [];
@@ -124,37 +114,40 @@ export function kernelBackend(options: {
     flushesAtMs.shift();
     await run({ file: "exportfs", args: ["-f"] });
   };
-  let refusal: unknown;
+  let refusals: ReadonlyMap<string, string> = new Map();
   let retry: { delayMs: number; atMs: number } | undefined;
   const applyNow = async (): Promise<void> => {
     // exportfs flushes the kernel's caches, and the threads of a killed head may be running without mountd.
     announceMountd(control);
     const current = clients();
     const entries = exportEntries(withRoots(exports, current.roots ?? []), current.subnets, isOwnFileSystem);
-    refusal = await publish(entries, listed, run, [exports.images.path, exports.shared ?? []].flat());
-    await startThreads();
-    await raiseLimits(current);
+    refusals = await publish(entries, files.own, run, [exports.images.path, exports.shared ?? []].flat());
+    if (owner === "head") {
+      await threads.start();
+      await threads.raiseTo(threadsFor(current, options.cpus ?? availableParallelism()));
+    }
+    raiseConnectionLimit(current);
     applied = current;
     const waitMs = retry === undefined ? retryDelayMs.first : Math.min(retry.delayMs * 2, retryDelayMs.max);
-    retry = refusal === undefined ? undefined : { delayMs: waitMs, atMs: elapsedMs() + waitMs };
+    retry = refusals.size === 0 ? undefined : { delayMs: waitMs, atMs: elapsedMs() + waitMs };
     flushesAtMs = flushDelaysMs.map((delayMs) => elapsedMs() + delayMs);
   };
   // A repair can coincide with an update.
   const oneAtATime = pLimit(1);
   const apply = (): Promise<void> => oneAtATime(applyNow);
-  const stopOwnThreads = async (): Promise<void> => {
-    if (isOurs(marker)) await run(plan.stopThreads);
-    rmSync(marker, { force: true });
-  };
-  const forget = (): void => {
-    for (const file of [listed, keptMarker]) rmSync(file, { force: true });
+  const removeExportsFile = (): void => {
+    for (const file of [files.own, keptMarker]) rmSync(file, { force: true });
   };
   const withdraw = async (): Promise<void> => {
-    await stopOwnThreads();
-    await publish([], listed, run, []);
-    forget();
+    await threads.stop();
+    await publish([], files.own, run, []);
+    removeExportsFile();
   };
   let foreign: ProcessIdentity[] = [];
+  const findForeign = (): ProcessIdentity | undefined => {
+    foreign = daemonsNamed("rpc.mountd", "nfsv4.exportd").filter(({ pid }) => !runsCommand(pid, plan.mountd));
+    return foreign[0];
+  };
   return {
     name: "kernel",
     command: plan.mountd,
@@ -162,45 +155,66 @@ export function kernelBackend(options: {
     logFile: path.join(directory, "mountd.log"),
     // Two mountd processes can derive different file handles for the parents of an export, and every mount then fails
     // as stale (support/export/v4root.c of nfs-utils before 3.1.2).
-    findForeign: () => {
-      foreign = daemonsNamed("rpc.mountd", "nfsv4.exportd").filter(
-        ({ pid }) => !runsCommand(pid, plan.mountd),
-      );
-      return foreign[0];
-    },
+    findForeign,
     foreignFiles: () => foreign.flatMap(({ pid }) => openFilesOf(pid)),
     // On SIGTERM, mountd would also remove the machine's own one from rpcbind, where NFSv3 clients look for it.
     stopMs: 0,
+    chooseOwner: (state) => {
+      owner = threads.chooseOwner(state);
+      return owner;
+    },
+    threads: () => threads.count(),
     prepare: async () => {
-      if (!existsSync(path.join(control, "threads"))) {
-        await must(plan.loadModule);
+      if (owner === "service") threads.checkPort();
+      else if (!existsSync(path.join(control, "threads"))) {
+        await runOrThrow(run, plan.loadModule);
         // Loading the module mounts it where systemd has a unit for that.
-        if (!existsSync(path.join(control, "threads"))) await must(plan.mountControl);
+        if (!existsSync(path.join(control, "threads"))) await runOrThrow(run, plan.mountControl);
       }
       await apply();
     },
-    repair: async () => {
-      await apply();
-      if (refusal !== undefined) throw refusal;
-    },
+    repair: apply,
     update: async () => {
       const hasChanged = clients() !== applied;
       const isRetryDue = retry !== undefined && elapsedMs() >= retry.atMs;
       await (hasChanged || isRetryDue ? apply() : flushIfDue());
       return hasChanged;
     },
-    problem: () => (refusal === undefined ? undefined : `cannot update an export: ${messageOf(refusal)}`),
+    refusals: () => refusals,
+    explain: () =>
+      rootExplanation(files) ??
+      (owner === "service" && findForeign() === undefined ? missingMountd : undefined),
     release: async () => {
-      await stopOwnThreads();
+      await threads.stop();
       // A server without the exports rejects a node's reads, and squashfs caches those errors. The machine's own NFS
       // service may be running now, or may start before the next head.
-      if (runningThreads(control) === 0 && options.isInUse?.() !== true) return await withdraw();
+      if (threads.count() === 0 && options.isInUse?.() !== true) return await withdraw();
       mkdirSync(directory, { recursive: true, mode: 0o700 });
       writeFileSync(keptMarker, "");
     },
     hasKeptExports: () => existsSync(keptMarker),
+    wasUsed: () => existsSync(keptMarker) || threads.hasRecord(),
     withdraw,
-    forget,
+    forget: () => {
+      removeExportsFile();
+      threads.forget();
+    },
+  };
+}
+
+const missingMountd: Explanation = {
+  message: "rpc.mountd is not running",
+  hint: "systemctl restart nfs-server",
+};
+
+function rootExplanation(files: ExportFiles): Explanation | undefined {
+  const root = replacedRoot(otherExports(files));
+  if (root === undefined) return undefined;
+  const { place, text } = root;
+  const line = place === undefined ? `the export of ${root.path}` : `the line "${text}" at ${place}`;
+  return {
+    message: `${line} has fsid=0, which hides all other paths of the server from every client`,
+    hint: `${place === undefined ? "" : `remove the option fsid from ${place}, then `}run exportfs -ra; the clients of ${root.path} then mount it by its full path`,
   };
 }
 
@@ -213,78 +227,28 @@ export async function unexportListed(file: string, searchPath: string): Promise<
 
 /**
  * Makes `entries` the head's exports. New ones are added before old ones are removed, so that no client is locked out meanwhile.
- * Only a directory in `required` stops the server if the kernel cannot export it. For any other, the error is returned.
+ * Only a directory in `required` stops the server if the kernel cannot export it. The errors of the others are returned by path.
  */
 async function publish(
   entries: readonly ExportEntry[],
   file: string,
   run: Run,
   required: readonly string[],
-): Promise<unknown> {
+): Promise<Map<string, string>> {
   const obsolete = entriesWithout(readExportsFile(file), entries);
   // Until they are removed, the file lists the obsolete entries too, in case the head is killed.
   writeExportsFile(file, [...entries, ...obsolete]);
-  let refusal: unknown;
+  const refusals = new Map<string, string>();
   for (const [directory, same] of Map.groupBy(entries, (entry) => entry.path)) {
     try {
       for (const command of exportCommands(same)) await runOrThrow(run, command);
     } catch (error) {
       if (required.includes(directory)) throw error;
-      refusal ??= error;
+      refusals.set(directory, messageOf(error));
     }
   }
   // exportfs fails for an entry that is not exported, as after a reboot, but removes the others.
   for (const command of unexportCommands(obsolete)) await run(command);
   if (obsolete.length > 0) writeExportsFile(file, entries);
-  return refusal;
-}
-
-/**
- * Makes requests wait for mountd, which starts after the threads. The kernel refuses a request that needs mountd, unless
- * mountd's channel has been open within the last 30 s (net/sunrpc/cache.c, cache_listeners_exist).
- */
-function announceMountd(control: string): void {
-  for (const cache of ["auth.unix.ip", "nfsd.export", "nfsd.fh"]) {
-    const channel = path.join(control, "../../net/rpc", cache, "channel");
-    if (existsSync(channel)) closeSync(openSync(channel, "r+"));
-  }
-}
-
-async function runOrThrow(run: Run, command: Command): Promise<void> {
-  const { exitCode, output } = await run(command);
-  if (exitCode === 0) return;
-  const line = [command.file, ...command.args.slice(0, 20)].join(" ");
-  const detail = output.trim() === "" ? `exit status ${exitCode}` : output.trim();
-  throw new AppError("environment", `"${line}" failed: ${detail}`, {
-    hint: 'set nfs.backend to "ganesha" to use NFS-Ganesha instead of the kernel NFS server',
-  });
-}
-
-function runningThreads(control: string): number {
-  const count = Number(readOrEmpty(path.join(control, "threads")).trim());
-  return Number.isInteger(count) ? count : 0;
-}
-
-/** Whether the kernel's NFS server runs already, for us or for somebody else, and has this port. */
-export function kernelListensOn(port: number, control = controlDirectory): boolean {
-  // A line is "tcp 2049" (fs/nfsd/nfsctl.c, write_ports).
-  const listeners = readOrEmpty(path.join(control, "portlist"));
-  return new RegExp(`^tcp.* ${port}$`, "m").test(listeners);
-}
-
-/** A server that was already running has its own port setting, which may differ from `ports.nfs`. */
-function checkForeignPort(control: string, port: number): void {
-  if (kernelListensOn(port, control)) return;
-  throw new AppError("conflict", `the kernel NFS server is already running, but not on port ${port}`, {
-    hint: 'set ports.nfs to its port, stop it ("systemctl stop nfs-server nfsdcld"), or set nfs.backend to "ganesha"',
-  });
-}
-
-/** The marker of an earlier boot says nothing of the threads of this one. */
-function isOurs(marker: string): boolean {
-  return readOrEmpty(marker).startsWith(bootId());
-}
-
-function bootId(): string {
-  return readOrEmpty("/proc/sys/kernel/random/boot_id").trim();
+  return refusals;
 }

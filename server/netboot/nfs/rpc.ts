@@ -2,15 +2,26 @@ import { ByteReader, ByteWriter } from "../../base/lib/bytes.ts";
 import { DecodeError } from "../../base/lib/errors.ts";
 
 /**
- * The two questions that tell whether an NFS server is alive and serves a directory: the NULL procedure, and a COMPOUND
- * of NFSv4.0 that walks a path. ONC RPC (RFC 5531), NFSv4 (RFC 7530). Version 4.0, because 4.1 would want a session.
+ * The calls that show whether an NFS server is alive and serves a directory: the NULL procedure, and a COMPOUND that walks
+ * a path. NFS 4.1 needs a session for that. ONC RPC (RFC 5531), NFSv4.0 (RFC 7530), NFSv4.1 (RFC 8881).
  */
 
 const nfsProgram = 100003;
 const nfsVersion = 4;
 const procedure = { null: 0, compound: 1 } as const;
-const operation = { lookup: 15, putRootFilehandle: 24 } as const;
+const operation = {
+  lookup: 15,
+  putRootFilehandle: 24,
+  exchangeId: 42,
+  createSession: 43,
+  destroySession: 44,
+  sequence: 53,
+  destroyClientId: 57,
+} as const;
 const authentication = { none: 0, system: 1 } as const;
+
+/** NFS4ERR_MINOR_VERS_MISMATCH */
+export const versionMismatch = 10021;
 
 /** Record marking: the top bit says "last fragment" (RFC 5531 section 11). */
 const lastFragment = 0x80000000;
@@ -29,9 +40,57 @@ export function encodeNullCall(xid: number): Uint8Array {
   return marked(body.finish());
 }
 
-/** Walks the path from the server's root, as root of this machine. */
-export function encodeWalkCall(xid: number, path: string): Uint8Array {
+/** Walks the path from the server's root, as root of this machine. With a session, the call uses NFS 4.1, and must be its first. */
+export function encodeWalkCall(xid: number, path: string, session?: Uint8Array): Uint8Array {
   const components = pathComponents(path);
+  const sequences = session === undefined ? 0 : 1;
+  const body = compoundHeader(xid, {
+    minorVersion: sequences,
+    operations: sequences + 1 + components.length,
+  });
+  // The sequence number is followed by the slot, the highest slot and "do not cache".
+  if (session !== undefined) body.u32(operation.sequence).bytes(session).u32(1).zeros(12);
+  body.u32(operation.putRootFilehandle);
+  for (const component of components) {
+    body.u32(operation.lookup);
+    opaque(body, component);
+  }
+  return marked(body.finish());
+}
+
+/** This call has no operation, so its status shows only whether the server offers NFS 4.1. */
+export function encodeVersionCall(xid: number): Uint8Array {
+  return marked(compoundHeader(xid, { minorVersion: 1, operations: 0 }).finish());
+}
+
+/** The result begins with the client's ID and a sequence number. */
+export function encodeClientCall(xid: number, owner: string): Uint8Array {
+  const body = singleOperation(xid, operation.exchangeId).zeros(8); // verifier
+  opaque(body, owner);
+  return marked(body.zeros(12).finish()); // no flags, state protection or implementation
+}
+
+/** `client` is the result of `encodeClientCall`. The result begins with the session's ID. */
+export function encodeSessionCall(xid: number, client: Uint8Array): Uint8Array {
+  const body = singleOperation(xid, operation.createSession).bytes(client.subarray(0, 12)).u32(0); // flags
+  // Each channel has a padding, three sizes, a number of operations, a number of slots and no RDMA.
+  for (const _ of ["fore", "back"]) body.u32(0).u32(8192).u32(8192).u32(1024).u32(64).u32(1).u32(0);
+  return marked(body.u32(0).u32(1).u32(authentication.none).finish()); // callbacks
+}
+
+export function encodeSessionEnd(xid: number, session: Uint8Array): Uint8Array {
+  return marked(singleOperation(xid, operation.destroySession).bytes(session).finish());
+}
+
+export function encodeClientEnd(xid: number, client: Uint8Array): Uint8Array {
+  return marked(singleOperation(xid, operation.destroyClientId).bytes(client.subarray(0, 8)).finish());
+}
+
+function singleOperation(xid: number, code: number): ByteWriter {
+  return compoundHeader(xid, { minorVersion: 1, operations: 1 }).u32(code);
+}
+
+function compoundHeader(xid: number, counts: { minorVersion: number; operations: number }): ByteWriter {
   const body = callHeader(xid, procedure.compound);
   const credential = new ByteWriter();
   credential.u32(0); // stamp
@@ -40,13 +99,7 @@ export function encodeWalkCall(xid: number, path: string): Uint8Array {
   body.u32(authentication.system).u32(credential.length).bytes(credential.finish());
   body.u32(authentication.none).u32(0); // verifier
   opaque(body, ""); // tag
-  body.u32(0); // minor version
-  body.u32(components.length + 1).u32(operation.putRootFilehandle);
-  for (const component of components) {
-    body.u32(operation.lookup);
-    opaque(body, component);
-  }
-  return marked(body.finish());
+  return body.u32(counts.minorVersion).u32(counts.operations);
 }
 
 /** The whole reply's length in bytes, mark included, once its mark is there. Throws on one that cannot be a reply. */
@@ -73,13 +126,28 @@ export function decodeNullReply(bytes: Uint8Array, xid: number): void {
 /** How far a walk came: the NFS status (0 is success) and how many components were found. */
 export type Walk = { status: number; found: number };
 
-export function decodeWalkReply(bytes: Uint8Array, xid: number): Walk {
+export function decodeWalkReply(bytes: Uint8Array, xid: number, hasSession = false): Walk {
+  const { status, operations } = compoundReply(bytes, xid);
+  // The lookups follow SEQUENCE and PUTROOTFH. An operation that fails is the last.
+  return { status, found: Math.max(0, operations - (hasSession ? 2 : 1) - (status === 0 ? 0 : 1)) };
+}
+
+/** Returns the status of a call with at most one operation, and the first 16 bytes of a successful result. */
+export function decodeSingleReply(bytes: Uint8Array, xid: number): { status: number; result: Uint8Array } {
+  const { status, operations, body } = compoundReply(bytes, xid);
+  if (status !== 0 || operations === 0) return { status, result: new Uint8Array() };
+  body.bytes(8); // operation and status
+  return { status, result: body.bytes(16) };
+}
+
+function compoundReply(
+  bytes: Uint8Array,
+  xid: number,
+): { status: number; operations: number; body: ByteReader } {
   const body = acceptedBody(bytes, xid);
   const status = body.u32();
   skipOpaque(body); // tag
-  const operations = body.u32();
-  // The first is PUTROOTFH; when one fails, it is the last.
-  return { status, found: Math.max(0, operations - 1 - (status === 0 ? 0 : 1)) };
+  return { status, operations: body.u32(), body };
 }
 
 /** The name of an NFS status, where it is one that a walk meets (RFC 7530 section 13.1). */
@@ -103,6 +171,7 @@ const statusNames: ReadonlyMap<number, string> = new Map([
   [10008, "server busy"],
   [10013, "server in its grace period"],
   [10016, "wrong security flavour"],
+  [versionMismatch, "the server does not offer NFS 4.1"],
 ]);
 
 function callHeader(xid: number, procedureNumber: number): ByteWriter {

@@ -1,34 +1,37 @@
-import { chmodSync, existsSync, mkdirSync, readlinkSync, realpathSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, readlinkSync, rmSync } from "node:fs";
 import path from "node:path";
 import { type Accounts, noAccounts } from "../../../common/accounts.ts";
 import { stateArea } from "../../state/store/head-areas.ts";
 import { claim, removeFound, surveyEntry } from "../../base/os/ownership.ts";
 import { nfsRecovery } from "../../state/store/head-files.ts";
 import type { Config } from "../../state/config/config.ts";
-import { exportProblem } from "../../state/config/export-directory.ts";
-import { AppError, messageOf } from "../../base/lib/errors.ts";
+import { AppError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { readRecord } from "../../base/os/child.ts";
 import { fileVersion } from "../../base/os/file-version.ts";
 import { readOrEmpty, replaceFile } from "../../base/os/files.ts";
 import type { Loop } from "../../base/os/every.ts";
-import { Supervisor, type SupervisorStatus } from "../../base/os/supervisor.ts";
+import type { SupervisorStatus } from "../../base/os/supervisor.ts";
+import { unlessAborted } from "../../base/os/timers.ts";
 import { type BackendName, type NfsBackend, type Run, runIn } from "./backend.ts";
 import { chooseBackend } from "./choice.ts";
 import { clientsProblem, updateClients } from "./client-updates.ts";
 import { type ClientConfig, type NfsClients, type NfsNodes, trackClients } from "./clients.ts";
+import { availableExports, prepareDirectories } from "./directories.ts";
 import { acceptanceFile } from "./export-holders.ts";
-import { type ExportConfig, type NfsExports, exportsOf } from "./exports.ts";
+import { ExportMonitor } from "./export-monitor.ts";
+import type { ExportConfig, NfsExports } from "./exports.ts";
 import { ganeshaBackend, ganeshaConfigFile, recoveryDirectory } from "./ganesha.ts";
 import { groupLimitProblems } from "./group-limit.ts";
-import { hasHandleKey, prepareHandleSigning, signsHandles } from "./handle-signing.ts";
-import { exportsFile, kernelBackend } from "./kernel.ts";
-import { lockRecorder } from "./lock-records.ts";
-import { isOwnFileSystem } from "./mounts.ts";
+import { ganeshaEnvironment, isUnconfined } from "./handle-signing.ts";
+import { exportsFile, type KernelBackend, kernelBackend } from "./kernel.ts";
+import { KernelServer } from "./kernel-server.ts";
+import { readService, type ServiceState } from "./machine-service.ts";
 import { portableMarker, type PortableRoots, type PortableRootsDeps } from "./portable-roots.ts";
 import { type Probe, type ProbeResult, createProbe } from "./probe.ts";
-import { nfsProgram, recordFile } from "./program.ts";
+import { nfsProgram, recordFile, type RunningServer, supervised } from "./program.ts";
 import { findServers, withSystemDirectories } from "./servers-found.ts";
+import { tuningFile } from "./service-tuning.ts";
 import type { HeadProblem } from "../../state/problems/open-problem.ts";
 
 export type NfsStatus = SupervisorStatus & {
@@ -36,7 +39,9 @@ export type NfsStatus = SupervisorStatus & {
   backend?: BackendName;
   /** True if a guessed file handle can reach files outside the exports. */
   unconfined: boolean;
-  /** These problems do not include a failure of the server itself. */
+  /** True until the server has been asked for its exports. */
+  isUnchecked: boolean;
+  /** These problems do not include a failure of a server that the head runs. */
   problems: readonly HeadProblem[];
   exports: readonly { path: string; access: "ro" | "rw" }[];
 };
@@ -76,8 +81,9 @@ export type NfsServerOptions = {
   reachable?: () => Promise<void>;
   /** PATH, where the servers' programs are looked for. */
   searchPath: string;
-  /** The kernel backend's; elsewhere in tests. */
+  /** The kernel backend's files are elsewhere in tests. */
   exportsFile?: string;
+  tuningFile?: string;
 };
 
 /** Creates the head's NFS component. Throws if the configured directories cannot be exported. */
@@ -104,9 +110,10 @@ class Server {
   readonly #isMember: boolean;
   readonly #probe: Probe;
   readonly #clients: () => NfsClients;
-  readonly #kernel: ReturnType<typeof kernelBackend>;
-  #running: { supervisor: Supervisor; backend: BackendName } | undefined;
-  #recorder: Supervisor | undefined;
+  readonly #kernel: KernelBackend;
+  readonly #kernelServer: KernelServer;
+  #running: { server: RunningServer; backend: BackendName } | undefined;
+  #monitor: ExportMonitor | undefined;
   #updates: Loop | undefined;
 
   constructor(options: NfsServerOptions) {
@@ -121,6 +128,8 @@ class Server {
     this.#isMember = config.isMember === true;
     this.#probe = probeWhenReachable(exports, options.reachable);
     this.#clients = trackClients(config, nodes, roots && (() => roots.mounts.directories()));
+    const files = { own: options.exportsFile ?? exportsFile };
+    const service = (): Promise<ServiceState> => readService(this.#run);
     this.#kernel = kernelBackend({
       exports,
       clients: this.#clients,
@@ -128,10 +137,26 @@ class Server {
       groupsVersion: () => groupsVersion(accounts),
       directory: this.#directory,
       run: this.#run,
-      exportsFile: options.exportsFile ?? exportsFile,
+      service,
+      files,
       skipsGrace: this.#isMember,
       // The nodes of a pair continue with the other head.
       isInUse: () => !this.#isMember && nodes.anyRunning(),
+    });
+    this.#kernelServer = new KernelServer({
+      backend: this.#kernel,
+      supervised: () => this.#supervised(this.#kernel),
+      exports,
+      clients: this.#clients,
+      isMember: this.#isMember,
+      service,
+      files,
+      tuningFile: options.tuningFile ?? tuningFile,
+      probe: this.#probe,
+      directory: this.#directory,
+      searchPath: this.#searchPath,
+      run: this.#run,
+      log: options.log,
     });
   }
 
@@ -141,7 +166,7 @@ class Server {
     const wasKernel = this.#wasKernel();
     if (wanted === "none") {
       // The administrator manages the exports, so the exports file of a previous head must not stay.
-      if (wasKernel) this.#kernel.forget();
+      if (wasKernel) this.#kernelServer.forget();
       return;
     }
 
@@ -155,42 +180,53 @@ class Server {
     const backend = await this.#selectBackend(wanted, hasRootMounts);
     const isKernel = backend === this.#kernel;
     // The kernel server's exports file survives even a power cut, and the machine's own NFS service would export it.
-    if (wasKernel && !isKernel) await this.#kernel.withdraw();
+    if (wasKernel && !isKernel) {
+      await this.#kernel.withdraw();
+      this.#kernelServer.forget();
+    }
 
-    const supervisor = await this.#launch(backend);
+    const server = isKernel ? this.#kernelServer : this.#supervised(backend);
+    await this.#launch(server, backend.name);
     if (isKernel) rmSync(ganeshaConfigFile(this.#directory), { force: true });
-    this.#updates = updateClients({ backend, status: () => supervisor.status(), log });
+    const updatesWhileDown = isKernel && this.#kernelServer.belongsToService;
+    this.#updates = updateClients({ backend, status: () => server.status(), updatesWhileDown, log });
+    this.#monitor = new ExportMonitor({
+      backend,
+      paths: this.exports.directories.map((each) => each.path),
+      imageStore: this.exports.images.path,
+      roots: () => this.#clients().roots ?? [],
+      isRunning: () => server.status().state === "running",
+      probe: this.#probe,
+      log,
+    });
+    this.#monitor.start();
   }
 
   async stop(): Promise<void> {
+    await this.#monitor?.stop();
     await this.#updates?.stop();
-    await this.#running?.supervisor.stop();
-    await this.#recorder?.stop();
+    await this.#running?.server.stop();
     await this.#releaseRoots();
   }
 
   async leave(): Promise<void> {
+    const server = this.#running?.server;
+    if (this.#isMember || server?.hasInherited !== true) return await this.stop();
+    await this.#monitor?.stop();
     await this.#updates?.stop();
-    const supervisor = this.#running?.supervisor;
-    const isInUse = !this.#isMember && supervisor?.hasInherited === true;
-    for (const each of [supervisor, this.#recorder]) await (isInUse ? each?.leave() : each?.stop());
-    await (isInUse ? this.#options.roots?.mounts.stop() : this.#releaseRoots());
+    await server.leave();
+    await this.#options.roots?.mounts.stop();
   }
 
   status(): NfsStatus {
     const running = this.#running;
-    const status = running?.supervisor.status() ?? notStarted(this.#options.config.nfs.backend);
+    const status = running?.server.status() ?? notStarted(this.#options.config.nfs.backend);
     const own = status.message ?? clientsProblem(this.#updates);
-    // The kernel's problem can have the same cause. Each of the others lasts, and must not hide another.
-    const others = {
-      kernel: own === undefined ? this.#kernel.problem?.() : undefined,
-      omitted: this.#omitted,
-      roots: this.#options.roots?.mounts.problem(),
-      recorder: recorderProblem(this.#recorder),
-    };
-    const problems = Object.entries(others).flatMap(([subject, text]): HeadProblem[] =>
-      text === undefined ? [] : [{ kind: "exports", subject, text }],
-    );
+    const problems = [...this.#kernelServer.problems(), ...(this.#monitor?.problems() ?? [])];
+    if (this.#omitted !== undefined)
+      problems.push({ kind: "exports", subject: "omitted", text: this.#omitted });
+    const unmounted = this.#options.roots?.mounts.problem();
+    if (unmounted !== undefined) problems.push({ kind: "nfs-recovery", subject: "roots", text: unmounted });
     const { config, accounts, leftOut = new Map<string, string>() } = this.#options;
     const remedy = `mount it, or hand over to the head that has the files; to export the present directory instead, run touch ${acceptanceFile(config)} on this head, then restart it or hand over to it`;
     for (const [subject, reason] of leftOut)
@@ -203,6 +239,7 @@ class Server {
       ...status,
       ...(running === undefined ? {} : { backend: running.backend }),
       ...(message !== "" && { message }),
+      isUnchecked: this.#monitor?.hasChecked === false,
       problems,
       unconfined,
       exports: this.exports.directories.map(({ path, access }) => ({ path, access })),
@@ -216,7 +253,7 @@ class Server {
 
   /** Returns true if the previous head used the kernel's server. */
   #wasKernel(): boolean {
-    if (this.#kernel.hasKeptExports()) return true;
+    if (this.#kernel.wasUsed()) return true;
     return readRecord(recordFile(this.#directory))?.command.file === this.#kernel.command.file;
   }
 
@@ -264,27 +301,21 @@ class Server {
     });
   }
 
-  /** Starts or adopts the server's process. The kernel's server also gets a recorder of its locks. */
-  async #launch(backend: NfsBackend): Promise<Supervisor> {
-    const { log } = this.#options;
+  #supervised(backend: NfsBackend): RunningServer {
     const program = nfsProgram({
       backend,
-      paths: this.exports.directories.map((each) => each.path),
-      roots: () => this.#clients().roots ?? [],
       probe: this.#probe,
       directory: this.#directory,
       searchPath: this.#searchPath,
-      log,
       endsWithHead: this.#isMember,
     });
-    const supervisor = new Supervisor(program, log);
-    this.#running = { supervisor, backend: backend.name };
-    this.#recorder =
-      backend === this.#kernel ? lockRecorder(this.#directory, this.#searchPath, log) : undefined;
-    // Nodes can boot without the recorder, so its failure appears only in the status.
-    await this.#recorder?.apply().catch(() => undefined);
+    return supervised(program, this.#options.log);
+  }
+
+  async #launch(server: RunningServer, backend: BackendName): Promise<void> {
+    this.#running = { server, backend };
     try {
-      await supervisor.apply();
+      await server.start();
       // The dynamic linker skips a library that it cannot load.
       if (this.status().unconfined && !this.#options.nodes.anyRunning())
         throw new AppError(
@@ -295,21 +326,19 @@ class Server {
           },
         );
     } catch (error) {
-      await supervisor.stop();
-      await this.#recorder?.stop();
+      await server.stop();
       await this.#releaseRoots();
       throw error;
     }
-    return supervisor;
   }
 }
 
 /** Returns a probe whose health check first waits until the head has its address. */
 function probeWhenReachable(exports: NfsExports, reachable: NfsServerOptions["reachable"]): Probe {
   const probe = createProbe(exports);
-  const alive = async (): Promise<ProbeResult> => {
-    await reachable?.();
-    return probe.alive();
+  const alive: Probe["alive"] = async (options) => {
+    await unlessAborted(Promise.resolve(reachable?.()), options?.signal ?? new AbortController().signal);
+    return probe.alive(options);
   };
   return { ...probe, alive };
 }
@@ -334,84 +363,8 @@ function needsRootMounts({ isEnabled }: PortableRoots, nodes: NfsNodes, director
   return existsSync(marker);
 }
 
-function recorderProblem(recorder: Supervisor | undefined): string | undefined {
-  const message = recorder?.status().message;
-  return message === undefined ? undefined : `locks will not survive a restart: ${message}`;
-}
-
-/** Leaves out the configured directories that cannot be exported: either server would fail, and no node could boot. */
-export function availableExports(
-  config: ExportConfig,
-  leftOut: ReadonlyMap<string, string> = new Map(),
-): { exports: NfsExports; problem: string | undefined } {
-  const checked = (config.exports ?? [])
-    .filter(({ path: each }) => !leftOut.has(each))
-    .map((entry) => ({
-      entry,
-      problem: entry.source === undefined ? exportProblem(entry) : undefined,
-    }));
-  const available = checked.flatMap(({ entry, problem }) => (problem === undefined ? [entry] : []));
-  const sharedDirectory = leftOut.has(config.sharedDirectory ?? "") ? undefined : config.sharedDirectory;
-  const reasons = checked.flatMap(({ problem }) => problem?.message ?? []);
-  return {
-    exports: exportsOf({ ...config, exports: available, sharedDirectory }),
-    problem: reasons.length === 0 ? undefined : `not exported: ${reasons.join("; ")}`,
-  };
-}
-
-/**
- * Returns the environment that makes Ganesha sign its file handles, or an empty one if running nodes have unsigned ones.
- * @throws AppError if it cannot sign them, and a guessed handle could leave the exports
- */
-async function ganeshaEnvironment(
-  directory: string,
-  exports: NfsExports,
-  isInUse: boolean,
-): Promise<Record<string, string>> {
-  if (hasHandleKey(directory)) return await prepareHandleSigning(directory, exports);
-  if (isInUse) return {};
-  return await prepareHandleSigning(directory, exports).catch((error: unknown) => {
-    if (needsSignatures(exports)) throw error;
-    return {};
-  });
-}
-
-function needsSignatures({ directories }: NfsExports): boolean {
-  return directories.some((each) => !isOwnFileSystem(each.path));
-}
-
-function isUnconfined({ state, pid }: SupervisorStatus, exports: NfsExports, directory: string): boolean {
-  return (
-    state === "running" && pid !== undefined && !signsHandles(pid, directory) && needsSignatures(exports)
-  );
-}
-
 function notStarted(wanted: Config["nfs"]["backend"]): SupervisorStatus {
   return wanted === "none"
     ? { state: "running", restarts: 0, message: "not managed by the head (nfs.backend is none)" }
     : { state: "stopped", restarts: 0 };
-}
-
-/** Creates the missing directories. Existing ones keep the owner and mode that the administrator gave them. */
-export function prepareDirectories(exports: Pick<NfsExports, "directories">): void {
-  for (const { path: directory, access } of exports.directories) {
-    // A writable directory is like /tmp: every user may create files, and delete only their own.
-    const mode = access === "rw" ? 0o1777 : 0o755;
-    if (statSync(directory, { throwIfNoEntry: false }) === undefined) makeDirectory(directory, mode);
-    const real = realpathSync(directory);
-    if (real !== directory) {
-      throw new AppError("environment", `${directory} is reached through a symbolic link`, {
-        hint: `use ${real} in the configuration; NFS exports require the real path`,
-      });
-    }
-  }
-}
-
-function makeDirectory(directory: string, mode: number): void {
-  try {
-    mkdirSync(directory, { recursive: true, mode: 0o755 });
-    chmodSync(directory, mode);
-  } catch (error) {
-    throw new AppError("environment", `cannot create ${directory}: ${messageOf(error)}`, { cause: error });
-  }
 }

@@ -6,11 +6,13 @@ import { AppError } from "../../base/lib/errors.ts";
 import { children, readRecord } from "../../base/os/child.ts";
 import { runIn } from "./backend.ts";
 import { chooseBackend } from "./choice.ts";
+import { availableExports, prepareDirectories } from "./directories.ts";
 import { exportsOf } from "./exports.ts";
 import { ganeshaConfigFile } from "./ganesha.ts";
-import { exportsFile, kernelBackend, kernelListensOn } from "./kernel.ts";
+import { exportsFile, kernelBackend } from "./kernel.ts";
+import { kernelListensOn } from "./kernel-threads.ts";
+import { isInService, readService } from "./machine-service.ts";
 import { recordFile } from "./program.ts";
-import { availableExports, prepareDirectories } from "./server.ts";
 import { findServers, withSystemDirectories } from "./servers-found.ts";
 
 /**
@@ -25,7 +27,7 @@ export async function endLeftoverServer(config: Config, searchPath: string): Pro
     clients: () => ({ subnets: [], connections: 0 }),
     directory,
     run: runIn(withSystemDirectories(searchPath)),
-    exportsFile,
+    files: { own: exportsFile },
   });
   await children.findSurvivor(survival)?.child.end(0);
   if (readRecord(survival.record)?.command.file === kernel.command.file) await kernel.release();
@@ -59,12 +61,31 @@ export async function checkNfsTakeover(
     throw new AppError("environment", `${found.ganesha.program} does not run`, {
       hint: "reinstall the package nfs-ganesha",
     });
-  if (found.kernel.namespaced || !kernelListensOn(config.ports.nfs)) return;
-  throw new AppError(
-    "conflict",
-    "the machine's own NFS service is running, and would reject the nodes' requests during a takeover",
-    {
-      hint: "systemctl disable --now nfs-server",
-    },
+  if (!found.kernel.namespaced && kernelListensOn(config.ports.nfs)) throw serviceError("running", turnOff);
+}
+
+const turnOff = "systemctl disable --now nfs-server";
+
+/** A pair starts and stops the kernel's server at each takeover. @throws AppError if this head's server would have a second owner */
+export async function checkPairOwnsServer(
+  { nfs, stateDirectory }: Pick<Config, "nfs" | "stateDirectory">,
+  given: string,
+  { isServing }: { isServing: boolean },
+): Promise<void> {
+  if (nfs.backend === "none" || nfs.backend === "ganesha") return;
+  const searchPath = withSystemDirectories(given);
+  const run = runIn(searchPath);
+  const service = await readService(run);
+  if (!isInService(service) || (await findServers(searchPath, run)).kernel.namespaced) return;
+  if (nfs.backend === "auto" && existsSync(ganeshaConfigFile(path.join(stateDirectory, "nfs")))) return;
+  // Nodes wait until the restarted head has started the server.
+  throw serviceError(
+    service.isEnabled ? "enabled" : "running",
+    isServing ? `${turnOff} && systemctl restart provision` : turnOff,
   );
+}
+
+function serviceError(state: "enabled" | "running", hint: string): AppError {
+  const message = `the machine's own NFS service is ${state}, and would reject the nodes' requests during a takeover`;
+  return new AppError("conflict", message, { hint });
 }

@@ -21,6 +21,7 @@ const diskContents =
   "provision show-node NODE    (shows what each disk holds; read the manual's storage.md before you replace one)";
 const origins = (what: string): string => `provision show-node NODE --origins    (shows ${what})`;
 const links = "check these NICs, their cables and their switch ports";
+const exportCauses = "check the directory and the NFS server's log, which provision bugreport includes";
 const headLog = "journalctl -u provision";
 
 /** The head finds these problems of a node. A node that fails to return in several ways has one problem until it is up. */
@@ -255,8 +256,19 @@ export const headKinds = {
     remedy: "provision list-leases    (add the discovered machines as nodes, or enlarge the pool)",
     level: "notice",
   },
-  exports: {
-    meaning: "The NFS server runs, but lacks an export or the protection of its clients",
+  "nfs-service": {
+    meaning: "The machine's `nfs-server.service` owns the kernel's NFS server, and does not serve",
+    remedy: "systemctl start nfs-server",
+    level: "fail",
+  },
+  "root-export": {
+    meaning: "Nodes cannot mount the export that holds their root file systems",
+    remedy: exportCauses,
+    level: "fail",
+  },
+  exports: { meaning: "Nodes cannot mount another export", remedy: exportCauses, level: "fail" },
+  "nfs-recovery": {
+    meaning: "The NFS server runs, but locks would not survive its restart, or roots a takeover",
     remedy: "provision doctor",
     level: "notice",
   },
@@ -275,7 +287,7 @@ export const headKinds = {
     meaning:
       "The head leaves out an export, because its file system is not mounted or another head has its files",
     remedy: "mount it, or hand over to the head that has the files",
-    level: "notice",
+    level: "fail",
     check: "exports",
   },
   "dns-forwarders": {

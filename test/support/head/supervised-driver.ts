@@ -95,7 +95,7 @@ const declarations: Record<DriverSettings["name"], () => Promise<void>> = {
     const clients = trackClients(config, new FakeNodes());
     const backend = ganeshaBackend({ program: "ganesha.nfsd", exports, clients, directory: state, env: {} });
     const probe = createProbe({ ...exports, timeoutMs });
-    return supervise(nfsProgram({ backend, paths, probe, directory: state, searchPath, log }), undefined);
+    return supervise(nfsProgram({ backend, probe, directory: state, searchPath }), undefined);
   },
   haproxy: () => {
     const state = join(directory, "frontend");

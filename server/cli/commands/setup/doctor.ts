@@ -17,7 +17,7 @@ import { AppError, formatError, orUndefined } from "../../../base/lib/errors.ts"
 import type { Ipv4 } from "../../../base/lib/ipv4.ts";
 import type { HeadsResponse } from "../../../state/model/responses/heads.ts";
 import { chooseBackend } from "../../../netboot/nfs/choice.ts";
-import { kernelListensOn } from "../../../netboot/nfs/kernel.ts";
+import { kernelListensOn } from "../../../netboot/nfs/kernel-threads.ts";
 import { findServers, withSystemDirectories } from "../../../netboot/nfs/servers-found.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { isOneOfTwo } from "../../head.ts";

@@ -23,11 +23,12 @@ import {
   runSession,
   sessionExitStatus,
 } from "./install-session.ts";
+import { warnOfRunningNodes } from "./running-nodes.ts";
 import { features } from "../../../features/features.ts";
 
 const text: CommandText = {
   summary: "undo the installation and restore the system's files",
-  description: `Stops and disables the service, restores each replaced file with its content, mode and owner, and removes the files, directories and group that provision install created. Shut down the nodes first: they lose their root file system when the head stops. On a standby or a witness, the nodes keep running; first run provision head remove for this machine.
+  description: `Stops and disables the service, restores each replaced file with its content, mode and owner, and removes the files, directories and group that provision install created. Shut down the nodes first: they lose their root file system when the head stops. The command names those that still run. On a standby or a witness, the nodes keep running; first run provision head remove for this machine.
 
 If a file was edited after Provision wrote it, the command shows the difference and asks. Without a terminal, it keeps the file and undoes everything else. Run it again to decide later, or to finish after an interruption.
 
@@ -79,6 +80,7 @@ async function uninstallFeature(session: Session, feature: string): Promise<stri
 }
 
 async function uninstall(run: Run<Options>, session: Session): Promise<string[]> {
+  await warnOfRunningNodes(run, session, configFile(run));
   await stopUnit(session);
   const data = orUndefined(() => findData(session.root, configFile(run)));
   if (data !== undefined) await endLeftAgent(session, data);
@@ -98,6 +100,7 @@ async function uninstall(run: Run<Options>, session: Session): Promise<string[]>
 async function uninstallAndPurge(run: Run<Options>, session: Session): Promise<string[]> {
   const { root } = session;
   const data = findData(root, configFile(run));
+  await warnOfRunningNodes(run, session, configFile(run));
   await confirm(run, data);
   await stopUnit(session);
   if (!session.dryRun && (await headListens(root.locate(data.socket)))) {

@@ -60,7 +60,11 @@ test("the package removes what would shadow it, and the service stays enabled", 
   await recorded.run(install(checkout));
   for (const system of [released(t), recorded]) {
     await system.run(install({ kind: "deb" }));
-    assert.deepEqual(files(system), ["/etc/sysctl.d/30-provision.conf", enabled]);
+    assert.deepEqual(files(system), [
+      "/etc/sysctl.d/30-provision.conf",
+      enabled,
+      "/etc/systemd/system/nfs-server.service.d/provision.conf",
+    ]);
     assert.equal(readlinkSync(system.file(enabled)), "/usr/lib/systemd/system/provision.service");
   }
 });

@@ -9,7 +9,7 @@ import {
   localExports,
   surveyExports,
 } from "../../../../server/netboot/nfs/export-holders.ts";
-import { availableExports } from "../../../../server/netboot/nfs/server.ts";
+import { availableExports } from "../../../../server/netboot/nfs/directories.ts";
 import { storedValue } from "../../../../server/state/store/stored-flag.ts";
 import { serveHead } from "../../../support/head/served-head.ts";
 

@@ -33,6 +33,7 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
   const control = path.join(directory, `nfsd-${machines}`);
   const state = path.join(directory, `state-${machines}`);
   const exportsFile = path.join(directory, `exports.d-${machines}`, "provision.exports");
+  const mainFile = path.join(directory, `exports-${machines}`);
   const commands: string[] = [];
   const current = {
     clients: clientsOf(66, "10.0.1.0", "10.0.2.0"),
@@ -40,6 +41,7 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
     revision: 0,
     isInUse: false,
     errors: [] as string[],
+    service: { isEnabled: false, activity: "stopped" },
   };
   const setThreads = (count: number): void => writeFileSync(path.join(control, "threads"), `${count}\n`);
   const load = (): void => {
@@ -58,7 +60,8 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
       control,
       skipsGrace: true,
       cpus: 8,
-      exportsFile,
+      files: { own: exportsFile, main: mainFile, table: path.join(state, "etab") },
+      service: async () => current.service,
       elapsedMs: () => current.elapsedMs,
       isInUse: () => current.isInUse,
       run: async ({ file, args }) => {
@@ -79,6 +82,7 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
     setThreads,
     state,
     exportsFile,
+    mainFile,
     current,
     control,
   };
@@ -144,7 +148,7 @@ describe("the kernel's NFS server", () => {
   });
 
   it("is stopped at the end, and nothing stays exported", async () => {
-    const { backend, commands, state } = machine();
+    const { backend, commands } = machine();
     await backend.prepare();
     commands.length = 0;
     await backend.release();
@@ -152,7 +156,6 @@ describe("the kernel's NFS server", () => {
       "rpc.nfsd 0",
       "exportfs -u 10.0.1.0/24:/srv/images 10.0.2.0/24:/srv/images 10.0.1.0/24:/srv/shared 10.0.2.0/24:/srv/shared",
     ]);
-    assert.equal(existsSync(path.join(state, "kernel-threads-are-ours")), false);
   });
 
   it("keeps its threads and exports after a stop if the machine's own NFS service runs it", async () => {
@@ -258,7 +261,7 @@ describe("the kernel's NFS server", () => {
     const { backendOn, commands, current } = machine(options);
     const backend = backendOn(exports.port, [{ path: "/data", access: "ro", trustRoot: false }]);
     await backend.prepare();
-    assert.match(backend.problem?.() ?? "", /:\/data" failed/);
+    assert.match(backend.refusals().get("/data"), /:\/data" failed/);
     commands.length = 0;
     const triedAtMs = [];
     for (; current.elapsedMs < 100_000; current.elapsedMs += 1000) {
@@ -267,7 +270,7 @@ describe("the kernel's NFS server", () => {
       if (commands.splice(0).some((line) => line.endsWith(":/data"))) triedAtMs.push(current.elapsedMs);
     }
     assert.deepEqual(triedAtMs, [5000, 15_000, 35_000]);
-    assert.equal(backend.problem?.(), undefined);
+    assert.equal(backend.refusals().size, 0);
   });
 
   it("adds new clients before it removes old ones, including those of a previous head", async () => {
@@ -313,7 +316,7 @@ describe("the kernel's NFS server", () => {
     await backend.prepare();
     assert.ok(commands.some((line) => line.endsWith(":/srv/images")));
     assert.match(commands.at(-1) ?? "", /^rpc\.nfsd /);
-    await assert.rejects(backend.repair(), /:\/fuse" failed/);
+    assert.deepEqual([...backend.refusals().keys()], ["/fuse"]);
   });
 
   it("ends the grace period in a takeover, and starts even if the kernel refuses that", async () => {
@@ -337,4 +340,108 @@ describe("the kernel's NFS server", () => {
       return true;
     });
   });
+});
+
+describe("the owner of the kernel's NFS server", () => {
+  const [running, stopped, changing] = ["running", "stopped", "changing"].map((activity) => ({
+    isEnabled: true,
+    activity,
+  }));
+  const onlyExports = (commands: readonly string[]): void =>
+    assert.deepEqual(
+      commands.filter((line) => !line.startsWith("exportfs ")),
+      [],
+    );
+
+  it("is the machine's service if that is enabled or running", () => {
+    const ownerWith = (isEnabled, activity) => machine().backend.chooseOwner({ isEnabled, activity });
+    for (const activity of ["running", "stopped", "changing", "failed"])
+      assert.equal(ownerWith(true, activity), "service", activity);
+    assert.deepEqual(
+      ["running", "changing", "stopped", "failed"].map((activity) => ownerWith(false, activity)),
+      ["service", "service", "head", "head"],
+    );
+  });
+
+  it("is never replaced by the head, which only updates its exports", async () => {
+    const { backend, backendOn, commands, current, setThreads } = machine({
+      threads: 8,
+      portlist: "tcp 2049\n",
+    });
+    backend.chooseOwner(running);
+    await backend.prepare();
+    current.clients = clientsOf(2000, "10.0.3.0");
+    await backend.update(undefined);
+    setThreads(0);
+    await backend.repair();
+    current.isInUse = true;
+    await backend.release();
+    const next = backendOn(exports.port);
+    assert.equal(next.chooseOwner(stopped), "service");
+    await next.prepare();
+    assert.ok(commands.some((line) => line.endsWith("10.0.3.0/24:/srv/images")));
+    onlyExports(commands);
+  });
+
+  it("stays the head after a crash and after a stop, although the service has been enabled", async () => {
+    const { backend, backendOn, commands } = machine();
+    await backend.prepare();
+    assert.equal(backendOn(exports.port).chooseOwner(running), "head");
+    await backend.release();
+    for (const service of [stopped, running])
+      assert.equal(backendOn(exports.port).chooseOwner(service), "head");
+    await backendOn(exports.port).prepare();
+    assert.equal(commands.at(-1), startThreads);
+  });
+
+  it("is the service after a reboot, or once it has started threads while the head was stopped", async () => {
+    const [rebooted, restarted] = [machine(), machine()];
+    for (const { backend } of [rebooted, restarted]) {
+      await backend.prepare();
+      await backend.release();
+    }
+    writeFileSync(path.join(rebooted.state, "kernel-threads-are-ours"), "another-boot stopped");
+    assert.equal(rebooted.backend.chooseOwner(stopped), "service");
+    restarted.setThreads(8);
+    assert.equal(restarted.backend.chooseOwner(running), "service");
+  });
+
+  it("is the head if the kernel has the settings of its last threads, and no record says otherwise", () => {
+    for (const [versions, grace, service, owner] of [
+      ["-3 +4 +4.1 +4.2", 10, stopped, "head"],
+      ["-3 +4 +4.1 +4.2", 10, running, "head"],
+      ["-3 +4 +4.1 +4.2", 10, changing, "service"],
+      ["-3 +4 +4.1 +4.2", 90, stopped, "service"],
+      ["+3 +4 +4.1 +4.2", 10, stopped, "service"],
+    ]) {
+      const { backend, control } = machine();
+      writeFileSync(path.join(control, "versions"), `${versions}\n`);
+      writeFileSync(path.join(control, "nfsv4gracetime"), `${grace}\n`);
+      assert.equal(backend.chooseOwner(service), owner);
+      assert.equal(backend.chooseOwner(stopped), owner, "the decision lasts");
+    }
+  });
+
+  it("starts no threads while the service is removing the exports", async () => {
+    const { backend, commands, current } = machine();
+    current.service = changing;
+    await assert.rejects(backend.prepare(), /nfs-server.service is starting or stopping/);
+    onlyExports(commands);
+  });
+});
+
+it("names the line that replaces the server's root", () => {
+  const { backend, mainFile } = machine();
+  writeFileSync(mainFile, "# /srv/nfs4 gss/krb5i(rw,fsid=0)\n/srv/a *(ro,fsid=01)\n");
+  assert.equal(backend.explain("/srv/images"), undefined);
+  writeFileSync(
+    mainFile,
+    "/srv/a \\\r\n *(ro)\n/srv/b \\\n *(ro)\n\n/srv/nfs4 \\\n\t10.7.0.0/24(rw,fsid=root) # desks\n",
+  );
+  const { message, hint } = backend.explain("/srv/images");
+  assert.ok(
+    message.startsWith(`the line "/srv/nfs4 10.7.0.0/24(rw,fsid=root)" at ${mainFile}:6 has fsid=0`),
+    message,
+  );
+  assert.match(hint, /^remove the option fsid from /);
 });

@@ -67,3 +67,26 @@ describe("probe", () => {
     assert.equal((await probeOf(port).alive()).ok, false);
   });
 });
+
+describe("the probe of an export", () => {
+  /** A server with these minor versions. */
+  async function serverWith(versions) {
+    return await serverThat((socket, call) => {
+      const [minor, count] = [call.readUInt32BE(80), call.readUInt32BE(84)];
+      const isOffered = versions.includes(minor);
+      const reply = Buffer.concat([accepted(call), Buffer.alloc(36)]);
+      reply.writeUInt32BE(0x80000000 + reply.length - 4, 0);
+      reply.writeUInt32BE(isOffered ? 0 : 10021, 28);
+      reply.writeUInt32BE(isOffered ? count : 0, 36);
+      socket.write(reply);
+    });
+  }
+
+  it("fails if the server does not offer the nodes' version", async () => {
+    const port = await serverWith([0]);
+    assert.deepEqual(await probeOf(port).serves("/srv"), {
+      ok: false,
+      message: "the server does not offer NFS 4.1",
+    });
+  });
+});

@@ -32,6 +32,7 @@ test("a head without an NFS server takes away the exports that its kernel's serv
     log: silentLog,
     searchPath: directory,
     exportsFile,
+    tuningFile: path.join(directory, "tuning.conf"),
   });
   writeFileSync(exportsFile, "");
   await server.start();
