@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { execa } from "execa";
 import { labKernelArguments } from "../../server/features/test-beds/lab/kernel-arguments.ts";
 import { imageStore } from "../support/lab/boot-lab.ts";
 import { treeChanges } from "../support/general/file-tree.ts";
 import { headAddress, HeadVm, nodeAddress, nodeMac } from "../support/installation/head-vm.ts";
+import { buildPackage } from "../support/installation/tutorial-head.ts";
 import { timeLimit } from "../support/general/time-limit.ts";
 
 /** The life of the Debian package on a Debian 13 head with systemd as PID 1. Each test continues from the one before. */
@@ -23,17 +23,12 @@ const head = (script: string): Promise<string> => vm.run(headAddress, script);
 const node = (script: string): Promise<string> => vm.run(nodeAddress, script);
 const mainPid = (): Promise<string> => head("systemctl show --property MainPID --value provision");
 
-async function buildPackage(version: string): Promise<string> {
-  const script = resolve(import.meta.dirname, "../../scripts/package");
-  return (await execa(script, ["--fast", "--version", version, "--out", directory])).stdout;
-}
-
 before(async () => {
   vm = await HeadVm.start(directory, {
     packages: ["nfs-kernel-server", "nfs-ganesha-vfs", "ipxe", "libatomic1", "libstdc++6"],
     files: [
-      { path: "/opt/old.deb", source: await buildPackage("1.0") },
-      { path: "/opt/new.deb", source: await buildPackage("1.1") },
+      { path: "/opt/old.deb", source: await buildPackage(directory, { version: "1.0" }) },
+      { path: "/opt/new.deb", source: await buildPackage(directory, { version: "1.1" }) },
       { path: "/opt/busybox", source: join(imageStore, "busybox") },
     ],
     script: "systemctl disable nfs-ganesha.service",
@@ -129,7 +124,8 @@ test("the node keeps its root during an upgrade", limit, async () => {
 test("systemd restarts a killed head while the kernel's NFS server keeps serving", limit, async () => {
   // From here on, the head runs the NFS server and nfsdcld itself.
   // nfsdcld 2.8.3 can loop on its pipe when the server stops, which starves an emulated machine.
-  await head("systemctl stop provision; systemctl stop nfs-server nfsdcld; systemctl start provision");
+  await head(`systemctl stop provision; systemctl disable --now nfs-server; systemctl stop nfsdcld
+    systemctl start provision`);
   await waitForHead();
   await crash("rpc.mountd");
 });
@@ -152,7 +148,7 @@ test("removing the package stops the head and keeps the data", limit, async () =
 });
 
 test("purging the package leaves the file system as it was", limit, async () => {
-  await head("apt-get purge -y provision; systemctl start nfs-server");
+  await head("apt-get purge -y provision; systemctl enable --now nfs-server");
   assert.ok(Object.keys(cleanSystem).length > 5000);
   assert.deepEqual(treeChanges(cleanSystem, await vm.describeFiles(notCompared)), []);
 });

@@ -1,12 +1,12 @@
 import { once } from "node:events";
-import { mkdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa, type ResultPromise } from "execa";
 import { keepAlive } from "../../../server/features/test-beds/lab/ssh.ts";
 import { lastLines } from "../../../server/base/os/processes.ts";
-import { buildDisk, diskCache, type DiskFile } from "../../../server/features/test-beds/vagrant/disk.ts";
 import { describeTree } from "../general/file-tree.ts";
+import { type HeadDisk, writeHeadDisk } from "./head-disk.ts";
 import { createRack, type Rack } from "../network/netns.ts";
 import { scaled } from "../general/time-limit.ts";
 
@@ -16,12 +16,13 @@ export const siteAddress = "10.77.0.2";
 export const nodeAddress = "10.77.0.11";
 export const nodeMac = "52:54:00:77:00:11";
 
-/** A Debian 13 virtual machine with systemd, and diskless machines on a bridge with it. There is no route to the outside. */
+/** A Debian virtual machine with systemd, and diskless machines on a bridge with it. There is no route to the outside. */
 export class HeadVm {
   readonly #directory: string;
   readonly #rack: Rack;
   readonly #nodeBridge: string;
   readonly #nodes = new Map<string, ResultPromise>();
+  #head: ResultPromise | undefined;
 
   private constructor(directory: string, rack: Rack, nodeBridge: string) {
     this.#directory = directory;
@@ -30,63 +31,77 @@ export class HeadVm {
   }
 
   /**
-   * Builds the disk in `directory` and starts the machine. Root's authorized key is also the one for the node. With `nodesOnEth1`, the
-   * nodes are behind a second NIC that has no address yet, and `run` does not reach them.
+   * Builds the disk in `directory` and starts the machine, which also has the empty disk /dev/vdb. Root's own key is the one with
+   * which `run` logs in. With `nodesOnEth1`, the nodes are behind a second NIC that has no address yet, in the tutorial's subnet.
    */
-  static async start(
-    directory: string,
-    disk: { packages: readonly string[]; files: readonly DiskFile[]; script: string },
-    { nodesOnEth1 = false } = {},
-  ): Promise<HeadVm> {
-    await execa("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", join(directory, "key")]);
-    const qcow2 = join(directory, "disk.qcow2");
-    await buildDisk({
-      ...disk,
-      output: qcow2,
-      sizeGiB: 6,
-      cacheDirectory: diskCache,
-      environment: process.env,
-      signal: new AbortController().signal,
-      onProgress: () => undefined,
-      files: [
-        ...disk.files,
-        { path: "/root/.ssh/authorized_keys", content: readFileSync(join(directory, "key.pub"), "utf8") },
-        {
-          path: "/etc/systemd/network/10-eth0.network",
-          content: `[Match]\nName=eth0\n[Network]\nAddress=${headAddress}/24\nLinkLocalAddressing=no\n`,
-        },
-      ],
-    });
-    await execa("qemu-img", ["convert", "-O", "raw", qcow2, join(directory, "disk.raw")]);
-    rmSync(qcow2);
-    const networks = [{ name: "br0", address: `${siteAddress}/24` }, { name: "br1" }];
+  static async start(directory: string, disk: HeadDisk, { nodesOnEth1 = false } = {}): Promise<HeadVm> {
+    const key = join(directory, "key");
+    await execa("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", key]);
+    const files = [
+      ...disk.files,
+      { path: "/root/.ssh/id_ed25519", source: key },
+      { path: "/root/.ssh/id_ed25519.pub", source: `${key}.pub` },
+      { path: "/root/.ssh/authorized_keys", source: `${key}.pub` },
+      {
+        path: "/etc/systemd/network/10-eth0.network",
+        content: `[Match]\nName=eth0\n[Network]\nAddress=${headAddress}/24\nLinkLocalAddressing=no\n`,
+      },
+    ];
+    await writeHeadDisk(join(directory, "disk.raw"), { ...disk, files });
+    writeFileSync(join(directory, "spare.raw"), "");
+    truncateSync(join(directory, "spare.raw"), 2 ** 30);
+    const networks = [
+      { name: "br0", address: `${siteAddress}/24` },
+      { name: "br1", address: "10.0.1.254/24" },
+    ];
     const vm = new HeadVm(
       directory,
       await createRack({ clients: [], networks }),
       nodesOnEth1 ? "br1" : "br0",
     );
-    const eth0 = await vm.#nic("52:54:00:77:00:01", "br0");
-    const eth1 = nodesOnEth1 ? await vm.#nic("52:54:00:77:00:02", "br1") : [];
-    const drive = `file=${join(directory, "disk.raw")},format=raw,if=virtio,cache=unsafe`;
-    void vm.#qemu("head", [...eth0, ...eth1, "-m", "1536", "-drive", drive]);
+    await vm.bootHead();
     return vm;
+  }
+
+  /** Powers the head on. If it runs, this first cuts its power. */
+  async bootHead(): Promise<void> {
+    this.#head?.kill("SIGKILL");
+    await this.#head;
+    await this.disconnect(headAddress);
+    const eth0 = await this.#nic("52:54:00:77:00:01", "br0");
+    const eth1 = this.#nodeBridge === "br1" ? await this.#nic("52:54:00:77:00:02", "br1") : [];
+    const drives = ["disk.raw", "spare.raw"].flatMap((name) => [
+      "-drive",
+      `file=${join(this.#directory, name)},format=raw,if=virtio,cache=unsafe`,
+    ]);
+    this.#head = this.#qemu("head", [...eth0, ...eth1, "-m", "1536", ...drives]);
   }
 
   /** Powers a node on, or off and on again. */
   async bootNode(mac = nodeMac, serial?: string): Promise<void> {
     await this.powerOffNode(mac);
-    await execa(...this.#ssh(nodeAddress, ["-O", "exit"]), { reject: false });
+    await this.disconnect(nodeAddress);
     const nic = await this.#nic(mac, this.#nodeBridge);
     const smbios = serial === undefined ? [] : ["-smbios", `type=1,serial=${serial}`];
     this.#nodes.set(
       mac,
-      this.#qemu(mac, [...nic, ...smbios, "-m", "512", "-boot", "order=n,reboot-timeout=5000"]),
+      this.#qemu(mac, [...nic, ...smbios, "-m", "640", "-boot", "order=n,reboot-timeout=5000"]),
     );
   }
 
   async powerOffNode(mac: string): Promise<void> {
     this.#nodes.get(mac)?.kill("SIGKILL");
     await this.#nodes.get(mac);
+  }
+
+  /** Closes the shared SSH connection to a machine. After a reset, the next command would wait for that connection's timeout. */
+  async disconnect(address: string): Promise<void> {
+    await execa(...this.#ssh(address, ["-O", "exit"]), { reject: false });
+  }
+
+  /** Runs a program at `siteAddress`, and rejects if it fails. */
+  async runOnSite(argv: readonly string[]): Promise<void> {
+    await this.#rack.exec(this.#rack.head, argv);
   }
 
   /** Starts a program at `siteAddress`. */
@@ -107,12 +122,15 @@ export class HeadVm {
   async waitFor(address: string, script: string): Promise<string> {
     const deadline = performance.now() + scaled(600_000);
     for (;;) {
+      const startMs = performance.now();
       try {
         return await this.run(address, script);
       } catch (error) {
-        if (performance.now() < deadline) await sleep(2000);
-        else throw new Error(`timed out; the consoles end with:\n${this.#consoles()}`, { cause: error });
+        if (performance.now() > deadline)
+          throw new Error(`timed out; the consoles end with:\n${this.#consoles()}`, { cause: error });
       }
+      // The attempts compete with the awaited work for the machine's only processor.
+      await sleep(Math.min(2000 + performance.now() - startMs, 15_000));
     }
   }
 
@@ -143,7 +161,10 @@ export class HeadVm {
   /** Returns QEMU's arguments for a NIC on a bridge. */
   async #nic(mac: string, bridge: string): Promise<string[]> {
     const tap = `t${mac.replaceAll(":", "")}`;
-    const script = `ip link show ${tap} || ip tuntap add ${tap} mode tap; ip link set ${tap} master ${bridge} up`;
+    // Unless its MAC address is set, a bridge takes that of a port, and changes it when another port joins.
+    const script = `ip link show ${tap} || ip tuntap add ${tap} mode tap
+      ip link set ${tap} master ${bridge} up
+      ip link set ${bridge} address 52:54:00:77:00:f${bridge.at(-1)}`;
     await this.#rack.exec(this.#rack.head, ["sh", "-ec", script]);
     const netdev = `tap,id=${tap},ifname=${tap},script=no,downscript=no`;
     return ["-netdev", netdev, "-device", `virtio-net-pci,netdev=${tap},mac=${mac}`];
@@ -153,11 +174,14 @@ export class HeadVm {
     return this.#rack.spawn(
       this.#rack.head,
       [
+        ["setpriv", "--pdeathsig", "KILL"],
         ["qemu-system-x86_64", "-nodefaults", "-display", "none", "-machine", "pc,graphics=off"],
         ["-accel", "tcg,tb-size=512", "-cpu", "qemu64", "-device", "virtio-rng-pci"],
         ["-serial", `file:${join(this.#directory, `${name}.console`)}`],
         args,
       ].flat(),
+      // Linux shares the processor between sessions, so the head and its node each need one, as a lab's machines have.
+      { detached: true },
     );
   }
 

@@ -9,7 +9,13 @@ import { openWorkspace, removeWorkspace } from "../../../nodes/image/workspace.t
 import type { Mirrors } from "../../../state/model/mirrors.ts";
 import { pinnedNode, vagrantDirectory } from "../../../paths.ts";
 
+const suites = { 12: "bookworm", 13: "trixie" } as const;
+
+export type DebianRelease = keyof typeof suites;
+
 export type BaseRootOptions = {
+  /** Default: 13. */
+  release?: DebianRelease;
   /** Debian packages in addition to the kernel, systemd, the SSH server and sudo. */
   packages: readonly string[];
   /** Stores one root file system for each set of packages. */
@@ -41,14 +47,14 @@ const basePackages = [
 ];
 
 /**
- * Calls `use` with a Debian 13 root file system that has the packages, and an empty working directory on the same
+ * Calls `use` with a Debian root file system that has the packages, and an empty working directory on the same
  * file system. The root comes from the cache if possible; `use` must not change it.
  */
 export async function withBaseRoot(
   options: BaseRootOptions,
   use: (root: string, workspace: string) => Promise<void>,
 ): Promise<void> {
-  const definition = definitionWith(options.packages);
+  const definition = definitionWith(options);
   const store = path.join(options.cacheDirectory, cacheKey(definition));
   const root = path.join(store, definition.name, "rootfs");
   const workspace = await openWorkspace(store, definition.name);
@@ -84,10 +90,10 @@ export async function withBaseRoot(
   }
 }
 
-function definitionWith(packages: readonly string[]): ImageDefinition {
+function definitionWith({ release = 13, packages }: BaseRootOptions): ImageDefinition {
   return {
-    name: "debian-13",
-    suite: "trixie",
+    name: `debian-${release}`,
+    suite: suites[release],
     components: ["main"],
     architectures: ["amd64"],
     sourceDateEpoch: Date.UTC(2026, 0, 1) / 1000,

@@ -51,7 +51,7 @@ const sectorBytes = 512;
 const bootCodeBytes = 440;
 
 /**
- * Builds a Debian 13 disk with systemd and an SSH server, for an x86-64 virtual machine with BIOS and a virtio disk.
+ * Builds a Debian disk with systemd and an SSH server, for an x86-64 virtual machine with BIOS and a virtio disk.
  * The first NIC (`eth0`, virtio) uses DHCP, and the serial console has a root shell. No SSH key is authorized: add one
  * with `files`. Needs root, but neither a loop device nor a mount of the disk.
  */

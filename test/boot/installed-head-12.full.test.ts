@@ -1,0 +1,3 @@
+import { testInstalledHead } from "./installed-head/scenario.ts";
+
+testInstalledHead(12);

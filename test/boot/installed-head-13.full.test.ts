@@ -1,0 +1,4 @@
+import { nfsService } from "./installed-head/nfs-service.ts";
+import { testInstalledHead } from "./installed-head/scenario.ts";
+
+testInstalledHead(13, nfsService);
