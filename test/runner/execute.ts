@@ -38,7 +38,12 @@ export async function execute(job: Job, env: NodeJS.ProcessEnv, signal: AbortSig
     stdio: ["ignore", descriptor, descriptor],
     timeout: scaled((job.timeoutMinutes ?? defaultTimeoutMinutes) * 60_000),
   });
-  const stop = (): void => void child.kill();
+  // A stopped file removes its lab, which makes the running test fail. That failure says nothing about the product.
+  let outputBeforeStop: string | undefined;
+  const stop = (): void => {
+    outputBeforeStop = readFileSync(outputFile, "utf8");
+    child.kill();
+  };
   signal.addEventListener("abort", stop);
   const problem = await once(child, "exit").then(
     ([code, killedBy]) => (code === 0 ? "" : `exited with ${String(killedBy ?? `status ${code}`)}\n`),
@@ -51,7 +56,7 @@ export async function execute(job: Job, env: NodeJS.ProcessEnv, signal: AbortSig
     job.command === undefined ? readCounts(countsFile) : { passed: Number(succeeded), failed: 0, skipped: 0 };
   // A file that crashed, or has no test, has failed whatever it counted.
   if (counts.failed === 0 && (!succeeded || counts.passed + counts.skipped === 0)) counts.failed = 1;
-  const output = readFileSync(outputFile, "utf8") + problem;
+  const output = (outputBeforeStop ?? readFileSync(outputFile, "utf8")) + problem;
   rmSync(directory, { recursive: true });
   return { job, ...counts, startMs, endMs: nowMs(), output };
 }

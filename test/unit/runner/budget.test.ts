@@ -1,10 +1,15 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { agendaOf } from "../../runner/agenda.ts";
 import { chooseForBudget, longTestNotes, withinBudget } from "../../runner/budget.ts";
+import { execute } from "../../runner/execute.ts";
 import { parseOptions } from "../../runner/options.ts";
 import { outcomeText } from "../../runner/report.ts";
+import { temporaryDirectory } from "../../support/general/temporary.ts";
+import { until } from "../../support/general/until.ts";
 
 /** A boot test keeps both cores busy, and one in `one-core/` only one. */
 const long = (name: string, seconds: number | undefined, isOutdated = false) => ({
@@ -86,6 +91,27 @@ test("on a slow machine, the budget stops what runs and starts nothing that woul
     ["0 0 1", "0 1 0", "0 1 0", "0 0 1", "0 0 1"],
   );
   assert.match(outcomeText(outcomes[0], false), /^skip .* slow: stopped at the end of the budget$/);
+});
+
+test("a test that fails only because the budget has stopped it counts as skipped", async (t) => {
+  const directory = temporaryDirectory(t);
+  const [file, ready] = [join(directory, "sample.test.ts"), join(directory, "ready")];
+  writeFileSync(
+    file,
+    `import fs from "node:fs"; import { test } from "node:test";
+    test("it", () => new Promise((_, fail) => {
+      const timer = setInterval(() => {}, 1000);
+      process.once("SIGTERM", () => fail(new Error("the lab is gone"), clearInterval(timer)));
+      fs.writeFileSync("${ready}", "");
+    }));`,
+  );
+  const run = withinBudget(500, (job, end) => {
+    const stop = new AbortController();
+    until("the test runs", () => end.aborted && existsSync(ready)).finally(() => stop.abort());
+    return execute(job, {}, stop.signal);
+  });
+  const { failed, skipped } = await run({ name: file, step: "boots", cores: 1, needs: [] });
+  assert.deepEqual([failed, skipped], [0, 1]);
 });
 
 test("the summary counts the tests that CI leaves out, and names the command that runs them", () => {
