@@ -190,6 +190,8 @@ function flagHint(error: AppError): string | undefined {
   if (reason?.code === "hazard") return consents[reason.requires].hint(consentFlags[reason.requires]);
   if (reason?.code === "rename-effects")
     return "first let the template, range or slurm.conf accept the new name, or review --dry-run and add --force";
+  if (reason?.code === "taken-directory")
+    return "move the directories on the file server to the new names, and add --force";
   if (reason?.code === "nothing-to-set") return "provision set-node --help";
   if (reason?.code === "group-has-members")
     return `provision remove-group ${reason.group} --force, which also takes its members out of it`;

@@ -9,14 +9,14 @@ import type { PowerUseCases } from "../nodes/power/use-cases.ts";
 import type { SecretRotation } from "../nodes/rotations/steps.ts";
 import type { Component } from "../state/host/components.ts";
 import type { Change } from "../state/inventory/change.ts";
-import type { Target } from "../state/inventory/target.ts";
+import type { Rules } from "../state/inventory/rules/rule.ts";
 import type { Directory } from "../state/model/directory.ts";
 import type { Facts, LastBoot } from "../state/model/findings.ts";
 import type { JobRulesChange } from "../state/model/job-rule-request.ts";
 import type { JobRules } from "../state/model/job-rules.ts";
 import type { Family } from "../state/model/metrics.ts";
 import type { ClusterNode } from "../state/model/node.ts";
-import type { ChangeResponse, PlanResponse, RemainingStep } from "../state/model/responses/changes.ts";
+import type { ChangeResponse, RemainingStep } from "../state/model/responses/changes.ts";
 import type { CheckResponse, StatusResponse } from "../state/model/responses/head.ts";
 import type { NodeJobsResponse } from "../state/model/responses/jobs.ts";
 import type { ServiceNodes } from "../state/model/service-availability.ts";
@@ -53,18 +53,10 @@ type LifeHooks = {
 };
 
 type InventoryHooks = {
-  /** Rejects if the feature could not run with the inventory that `propose` builds. */
-  checkInventory?: (propose: () => Directory) => Promise<void>;
-  /** Returns the errors of a cluster file or a rollback that show only on this head. */
-  planErrors?: (target: Target) => Promise<ValidationError[]>;
-  /** Returns the warnings for a change that takes a group's name away. */
-  lostGroupWarnings?: (group: string, directory: Directory) => string[];
-  /** Returns the members of each partition, for the comparison in a plan. */
-  partitions?: (directory: Directory) => ReadonlyMap<string, readonly ClusterNode[]>;
-  /** Runs inside the inventory's lock, after a change of groups or a whole plan was stored. */
-  afterCommit?: (change: Change) => Promise<void>;
-  /** Returns the warnings about an applied plan. It may wait, because the lock has been released. */
-  appliedWarnings?: (plan: PlanResponse) => Promise<string[]>;
+  /** The feature's rules for every change of the inventory. They run after those of the core. */
+  rules?: Partial<Omit<Rules, "changedFiles">>;
+  /** Runs after any change has been stored, and returns warnings about it. It may wait, because the lock has been released. */
+  afterCommit?: (change: Change) => Promise<string[]>;
 };
 
 type SiteHooks = {

@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
 import { commandLineMeter } from "../netboot/boot/command-line-meter.ts";
-import { newFitErrors } from "../netboot/boot/fit-errors.ts";
 import { probeAddresses } from "../netboot/dhcp/probe-addresses.ts";
 import { headName } from "../state/config/head-name.ts";
 import { Inventory, type InventoryDeps, type NodeRecords } from "../state/inventory/inventory.ts";
@@ -10,10 +9,9 @@ import type { Ipv4 } from "../base/lib/ipv4.ts";
 import type { Mac } from "../base/lib/mac.ts";
 import { isOff } from "../state/model/phase.ts";
 import { generateSshHostKey } from "../nodes/overlay/files/ssh-host-key.ts";
-import { newImageConflicts } from "../nodes/overlay/image-conflicts.ts";
-import { fileWarnings } from "../nodes/overlay/file-warnings.ts";
 import { hasRunSystem } from "../nodes/power/own-system.ts";
 import { ProgramChecks } from "../nodes/overlay/program-checks.ts";
+import { changeRules } from "../admin/change-rules/rules.ts";
 import type { UseCaseDeps } from "../admin/use-cases/deps.ts";
 import type { BootFiles } from "./boot-files.ts";
 
@@ -38,7 +36,7 @@ type Deps = Pick<
     memberAddresses: () => readonly Ipv4[];
   };
 
-/** Creates the inventory, with the checks that other features apply to each change. */
+/** Creates the inventory, with the rules for its changes. */
 export function createInventory(deps: Deps): Inventory {
   const { catalog, config, directory, nodeFiles, hooks, tracker } = deps;
   const defaultImage = config.image;
@@ -49,24 +47,18 @@ export function createInventory(deps: Deps): Inventory {
     records: deps.records,
     directory,
     history: deps.history,
-    renderErrors: (nodes, proposed) => nodeFiles.trials.errors(nodes, proposed),
-    dependentNodes: (stored, proposed) => nodeFiles.trials.dependentNodes(stored, proposed),
-    fitErrors: (nodes, proposed) =>
-      newFitErrors({ directory, catalog, defaultImage, tracker }, nodes, proposed),
-    fileErrors: async (nodes, proposed, warn) => {
-      for (const warning of fileWarnings(nodeFiles, nodes, proposed)) warn(warning);
-      const conflicts = newImageConflicts({ directory, catalog, defaultImage }, nodes, proposed);
-      return [...conflicts, ...(await programChecks.errors(nodes, proposed, warn))];
-    },
-    storedFileErrors: () => programChecks.storedErrors(),
-    checkServers: async (propose) => {
-      for (const { checkInventory } of hooks) await checkInventory?.(propose);
-    },
-    results: {
-      changedFiles: (comparison) => nodeFiles.changedBy(comparison),
-      partitions: (given) => new Map(hooks.flatMap((each) => [...(each.partitions?.(given) ?? [])])),
-    },
-    isUp: (node) => tracker.stateOf(node).phase === "up",
+    rules: changeRules({
+      nodeFiles,
+      images: { directory, catalog, defaultImage, tracker, programChecks },
+      history: deps.history,
+      hooks,
+    }),
+    storedFileErrors: async (rendered) => [
+      ...(await nodeFiles.trials.errors(rendered, directory)),
+      ...(await programChecks.storedErrors()),
+    ],
+    afterCommit: async (change) =>
+      (await Promise.all(hooks.map(async (each) => each.afterCommit?.(change) ?? []))).flat(),
     probeAddresses: (ips) => probeAddresses(config, ips),
     view: createView(deps),
   });
@@ -89,6 +81,7 @@ function createView(deps: Deps): InventoryDeps["view"] {
     hasImage: (reference) => catalog.find(reference) !== undefined,
     headName: name,
     runningAt: deps.runningNodes.nodeAt,
+    isUp: (node) => tracker.stateOf(node).phase === "up",
     isLost: (node) => tracker.stateOf(node).phase === "lost",
     hasBeenUp: (node) => hasRunSystem(deps, node),
     bmcAccounts: deps.bmcAccounts,

@@ -74,6 +74,7 @@ const groups: Readonly<Record<string, readonly string[]>> = {
     "bug-report",
     "packets",
     "notifications",
+    "change-rules",
     "site-plan",
     "site-check",
     "use-cases",

@@ -54,6 +54,7 @@ export function emptyHead({ templates: _templates, ...given }: Config): {
         catalog: { find: () => undefined },
         rootArgument: () => "",
       }),
+      isUp: () => false,
       discovered: [],
       nowMs: 0,
       makeMachineId: () => crypto.randomUUID().replaceAll("-", ""),

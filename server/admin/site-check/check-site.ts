@@ -1,21 +1,19 @@
 import { errorLocation, type ValidationError } from "../../base/lib/errors.ts";
-import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { TimeZones } from "../../nodes/overlay/time-zones.ts";
 import type { Config } from "../../state/config/config.ts";
 import { readCluster } from "../../state/inventory/file/read-cluster.ts";
 import { contentUnavailable } from "../../state/inventory/file/source-content.ts";
-import { laneWarnings } from "../../state/inventory/port-ranges.ts";
+import { Review } from "../../state/inventory/rules/review.ts";
 import { planTarget } from "../../state/inventory/target.ts";
 import { addressError } from "../../state/inventory/validate/change.ts";
-import { localBootWarnings } from "../../state/inventory/validate/local-boot.ts";
 import { sizeErrors } from "../../state/inventory/validate/size.ts";
-import { ineffectiveFiles } from "../../state/inventory/validate/ineffective-files.ts";
 import type { Description } from "../../state/model/description.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { privatePathsOf } from "../../state/model/settings/secret-files.ts";
 import type { Settings } from "../../state/model/settings/settings.ts";
 import { kindOf, type SiteEntry, type SiteFiles, siteFilesOf } from "../../state/model/site-files.ts";
 import type { SourceFile } from "../../state/model/source-file.ts";
+import { changeRules } from "../change-rules/rules.ts";
 import { siteFileErrors } from "../site-plan/file-errors.ts";
 import { affectedItems, neededItems, skipWarning } from "../site-plan/needed-items.ts";
 import { templateUses } from "../site-plan/shown-changes.ts";
@@ -71,12 +69,15 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
   if (tooLarge.length > 0) return result;
   const { target, errors } = await planTarget(withKnownTimeZones(description, result.notChecked), view);
   const { directory } = target;
+  const rules = changeRules({ nodeFiles, assumesNetwork: config === undefined });
+  const review = new Review({ change: target, whole: directory, reject: checkout.file }, view, rules);
+  const invalid = [...errors, ...(await review.notes("values")).errors];
   const concernsAssumedNetwork = ({ path: [, name = ""], message }: ValidationError): boolean => {
     const node = directory.byName(name);
     return config === undefined && node !== undefined && message === addressError(node.ip, view.site);
   };
   report(
-    errors.filter((error) => !concernsAssumedNetwork(error) && !concernsUnreadFile(error, checkout.errors)),
+    invalid.filter((error) => !concernsAssumedNetwork(error) && !concernsUnreadFile(error, checkout.errors)),
     placed,
   );
 
@@ -88,23 +89,19 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
       reason: `they are rendered once ${checkout.file} has no errors`,
     });
   else {
-    const nodes = directory.nodes();
     const absent = absentTemplates(directory, files, config).filter(({ subject }) => !unread.has(subject));
     result.notChecked.push(...absent);
     const invalidFiles = ofFiles.map(({ source = "" }) => source.replace(/:\d+$/, ""));
     directory.applySiteFiles(
       withEmptyTemplates(files, [...invalidFiles, ...absent.map(({ subject }) => subject)]),
     );
-    report(await nodeFiles.trials.errors(nodes, directory), placed);
+    // The stage after this one judges running nodes, which a site does not have.
+    const notes = await review.notes("results");
+    report(notes.errors, placed);
     const misnamed = features.flatMap(({ errorsWithNodes }) => errorsWithNodes(files, directory));
     ofFiles.push(...misnamed);
     report(misnamed);
-    result.warnings.push(
-      ...ineffectiveFiles(description),
-      ...laneWarnings(target.added.map((after) => ({ after }))),
-      ...localBootWarnings(nodes, directory),
-      ...(config === undefined ? [] : bondWarnings(nodes, directory, config)),
-    );
+    result.warnings.push(...notes.warnings);
   }
   result.notChecked.push(...gapsWithoutHead(description, files, config));
   const needed = neededItems(directory, files, { defaultImage: config?.image, features });

@@ -1,55 +1,63 @@
 import { pollSockets } from "../../base/lib/slices.ts";
-import { type Change, noChange } from "../../state/inventory/change.ts";
+import { type Change, type InventoryView, noChange } from "../../state/inventory/change.ts";
 import { allFiles, isEmptyDiff } from "../../state/inventory/diff.ts";
-import type { Inventory } from "../../state/inventory/inventory.ts";
-import { outcomesOf, renameError } from "../../state/inventory/outcomes.ts";
+import type { Inventory, Plan } from "../../state/inventory/inventory.ts";
 import { differencesOf, effectsOf, withLiveUpdates } from "../../state/inventory/plan-response.ts";
+import type { Draft, Verdict } from "../../state/inventory/rules/review.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { FileDiffs, isFileContent } from "../../state/model/file-diffs.ts";
-import { type Consent, refuseHazards } from "../../state/model/hazards.ts";
+import type { Consent } from "../../state/model/hazards.ts";
 import { planLines, type ShownChange } from "../../state/model/plan-text.ts";
-import type { ChangeResult, Hazard } from "../../state/model/responses/changes.ts";
+import type { ChangeResult } from "../../state/model/responses/changes.ts";
 import { privatePathsOf } from "../../state/model/settings/secret-files.ts";
 import type { Author } from "../../state/store/history-store.ts";
 
 export type ChangeDeps = { inventory: Inventory };
 
-type Options = {
-  directory: Directory;
-  dryRun: boolean;
-  author: Author;
-  warnings?: readonly string[];
-  consent?: Consent;
-  /** The hazards that only the request shows. */
-  hazards?: readonly Hazard[];
-  /** The new name for each old one, if the request is only a rename. Other effects on running nodes then need `force`. */
-  names?: ReadonlyMap<string, string> | undefined;
-};
+type Summary = Pick<ChangeResult, "changed" | "unchanged" | "failed">;
 
-/**
- * Describes a validated change as a plan, and commits it unless it is empty, a dry run or refused. Call it inside `Inventory.exclusive`.
- * The description comes first, because it compares with the stored inventory and the history records its lines.
- */
-export async function describeAndCommit(
+/** A command plans this. `summarize` runs once the change is known to be valid, and may still throw. */
+export type CommandPlan = Draft & { summarize: () => Summary & Pick<ChangeResult, "warnings"> };
+
+type Options = Consent & { dryRun?: boolean | undefined };
+
+/** Makes the change of a command that edits nodes or groups, and describes it as a plan. */
+export async function changeByCommand(
   { inventory }: ChangeDeps,
+  planner: (view: InventoryView) => CommandPlan | Promise<CommandPlan>,
+  options: Options,
+  author: Author,
+): Promise<ChangeResult> {
+  const plan = async (view: InventoryView): Promise<Plan<ChangeResult>> => {
+    const { summarize, ...draft } = await planner(view);
+    return {
+      ...draft,
+      describe: async (verdict) => {
+        const { warnings: own = [], ...summary } = summarize();
+        const warnings = [...verdict.warnings, ...own];
+        const result = await describeChange(draft.change, { ...verdict, warnings }, view, options);
+        const { lines, changes } = result;
+        return { response: { ...result, ...summary }, lines, isEmpty: changes.length === 0 };
+      },
+    };
+  };
+  return (await inventory.change(plan, options, author)).response;
+}
+
+async function describeChange(
   change: Change,
-  { directory, dryRun, author, warnings = [], consent = {}, hazards: known = [], names }: Options,
-): Promise<Omit<ChangeResult, "changed" | "unchanged" | "failed">> {
-  const hazards = [...inventory.hazards(change), ...known];
-  refuseHazards(hazards, consent);
+  { warnings, hazards, refusals, outcomes }: Verdict,
+  { directory, isUp }: InventoryView,
+  { dryRun = false, force }: Options,
+): Promise<Omit<ChangeResult, keyof Summary>> {
   await pollSockets();
   const differences = differencesOf(change, allFiles);
   const changes = [...differences.groups, ...differences.nodes, ...(differences.services ?? [])];
   const hasEffect = !changes.every(isEmptyDiff);
-  const allEffects = await effectsOf(hasEffect ? change : noChange, directory, inventory.isUp);
-  const comparison = { change, stored: directory, proposed: inventory.proposed(change), names };
-  const outcomes = await outcomesOf(comparison, inventory.results);
-  const refusal =
-    names && consent.force !== true ? renameError(outcomes, comparison, inventory.isUp) : undefined;
-  if (refusal !== undefined && !dryRun) throw refusal;
-  const allWarnings =
-    refusal === undefined ? warnings : [...warnings, `${refusal.message}; it must be forced`];
-  const effects = { ...withLiveUpdates(allEffects), ...outcomes.shown };
+  const allEffects = await effectsOf(hasEffect ? change : noChange, directory, isUp);
+  const unforced = force === true ? [] : refusals.map(({ message }) => `${message}; it must be forced`);
+  const allWarnings = [...warnings, ...unforced];
+  const effects = { ...withLiveUpdates(allEffects), ...outcomes };
   // Only a dry run shows the content of files, so that it does not end up in the log of a script that stores them.
   if (!dryRun && effects.nodeFiles)
     effects.nodeFiles = effects.nodeFiles.map(({ diff: _diff, ...file }) => file);
@@ -59,11 +67,10 @@ export async function describeAndCommit(
     dryRun && hasContent
       ? linesWithDiffs(change, directory, effects)
       : planLines(hasEffect ? { ...differences, ...effects } : {});
-  if (!dryRun && changes.length > 0) await inventory.commit(change, lines, author);
   return {
     dryRun,
     lines,
-    ...(allWarnings.length > 0 && { warnings: [...allWarnings] }),
+    ...(allWarnings.length > 0 && { warnings: allWarnings }),
     ...(hazards.length > 0 && { hazards }),
     changes,
     ...effects,

@@ -3,31 +3,24 @@ import type { InventoryView } from "../../state/inventory/change.ts";
 import { readClusterAside } from "../../state/inventory/file/read-aside.ts";
 import { writeClusterInSlices } from "../../state/inventory/file/write-cluster.ts";
 import { type Described, describeFormer, type ReadDescription } from "../../state/inventory/former.ts";
-import type { Inventory } from "../../state/inventory/inventory.ts";
-import { identityWarnings, machineWarnings } from "../../state/inventory/machines.ts";
+import type { ChangeText, Inventory } from "../../state/inventory/inventory.ts";
 import { historyKeysOf, linesAbout } from "../../state/inventory/node-history.ts";
 import { nodeNamed } from "../../state/model/node-lookup.ts";
-import { outcomesOf } from "../../state/inventory/outcomes.ts";
 import {
   checkPlan,
   isEmptyPlan,
   planResponse,
   planHash,
   runningNodesOf,
-  touchedNodes,
   withLiveUpdates,
 } from "../../state/inventory/plan-response.ts";
-import { laneWarnings } from "../../state/inventory/port-ranges.ts";
+import type { Draft as ChangeDraft, Verdict } from "../../state/inventory/rules/review.ts";
 import { checkSecrets, secretChanges } from "../../state/inventory/secret-changes.ts";
 import { planTarget, type Target } from "../../state/inventory/target.ts";
-import { localBootWarnings } from "../../state/inventory/validate/local-boot.ts";
 import { sizeErrors } from "../../state/inventory/validate/size.ts";
-import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
-import { ineffectiveFiles } from "../../state/inventory/validate/ineffective-files.ts";
 import { AppError, formatError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
 import { mapInSlices, pollSockets } from "../../base/lib/slices.ts";
 import { type Caller, hasRole } from "../../state/model/access.ts";
-import { refuseHazards } from "../../state/model/hazards.ts";
 import { planLines } from "../../state/model/plan-text.ts";
 import type {
   EditRequest,
@@ -35,7 +28,12 @@ import type {
   PlanRequest,
   RollbackRequest,
 } from "../../state/model/requests.ts";
-import type { FileDiff, HistoryEntryResponse, PlanResponse } from "../../state/model/responses/changes.ts";
+import type {
+  FileDiff,
+  Hazard,
+  HistoryEntryResponse,
+  PlanResponse,
+} from "../../state/model/responses/changes.ts";
 import { privatePathsOf } from "../../state/model/settings/secret-files.ts";
 import type { Author, HistoryStore } from "../../state/store/history-store.ts";
 import { filesOfChange } from "../site-plan/history-files.ts";
@@ -44,7 +42,6 @@ import type { Proposal, WantedFiles } from "../../state/site-files/proposal.ts";
 import { siteError, type SitePlanner } from "../site-plan/site-planner.ts";
 import { editedEntries, entriesText } from "./edited-entries.ts";
 import { historyWithoutFileContents, historyWithoutSecrets } from "./redaction.ts";
-import type { Hooks } from "../../features/hooks.ts";
 
 /** `plan` is the hash of the plan to apply. Without it, the current plan is applied. */
 type ApplyOptions = Omit<RollbackRequest, "to"> & { isRollback?: boolean };
@@ -52,11 +49,11 @@ type ApplyOptions = Omit<RollbackRequest, "to"> & { isRollback?: boolean };
 type Deps = {
   inventory: Inventory;
   history: HistoryStore;
-  hooks: readonly Hooks[];
   sitePlanner: SitePlanner;
 };
 
-type Plan = { target: Target; answer: PlanResponse; proposal: Proposal };
+/** `reviewed` is the target as the rules have seen it. */
+type Plan = { target: Target; reviewed: ChangeDraft; answer: PlanResponse; proposal: Proposal };
 
 /** `skipped` has the items of the site that stay as they are. */
 type Draft = ReadDescription & {
@@ -101,14 +98,12 @@ export function clusterFile({
 export class ClusterUseCases {
   readonly #inventory: Inventory;
   readonly #history: HistoryStore;
-  readonly #hooks: Deps["hooks"];
   readonly #site: SitePlanner;
   /** The latest plan, until the inventory changes. */
   #cached: Plan | undefined;
 
-  constructor({ inventory, history, hooks, sitePlanner }: Deps) {
+  constructor({ inventory, history, sitePlanner }: Deps) {
     this.#site = sitePlanner;
-    this.#hooks = hooks;
     this.#inventory = inventory;
     this.#history = history;
     inventory.onCommit(() => {
@@ -128,14 +123,9 @@ export class ClusterUseCases {
 
   /** Applies the differences between the result of `entries` and its edited text. @throws AppError */
   edit(request: EditRequest, author: Author): Promise<PlanResponse> {
-    return this.#inventory.exclusive((view) =>
-      this.#apply(
-        editedEntries(request, view.directory, this.#inventory.changeNumber),
-        request,
-        view,
-        author,
-      ),
-    );
+    const read = ({ directory }: InventoryView): Described =>
+      editedEntries(request, directory, this.#inventory.changeNumber);
+    return this.#apply(read, request, author);
   }
 
   /** Validates the stored nodes and groups against the current configuration and templates. */
@@ -150,9 +140,7 @@ export class ClusterUseCases {
 
   /** Changes the inventory to the desired state in one transaction. @throws AppError */
   apply(desired: Described, options: ApplyOptions, author: Author): Promise<PlanResponse> {
-    return this.#inventory
-      .exclusive((view) => this.#apply(desired, options, view, author))
-      .then((answer) => this.#withOutages(answer));
+    return this.#apply(() => desired, options, author);
   }
 
   /** Returns the latest changes with a number below `before`, newest first. Hides what `caller` may not see. */
@@ -193,22 +181,9 @@ export class ClusterUseCases {
 
   /** Restores the state after change `to`. @throws AppError */
   rollback({ to, ...options }: RollbackRequest, author: Author): Promise<PlanResponse> {
-    return this.#inventory
-      .exclusive(async (view) => {
-        const stores = { directory: view.directory, history: this.#history };
-        const desired = await describeFormer(to, this.#inventory.changeNumber, stores);
-        return this.#apply(desired, { ...options, isRollback: true }, view, author);
-      })
-      .then((answer) => this.#withOutages(answer));
-  }
-
-  /** Adds a warning for each changed service without a working node. That takes seconds, so the inventory is not locked meanwhile. */
-  async #withOutages(answer: PlanResponse): Promise<PlanResponse> {
-    if (!answer.applied) return answer;
-    const outages = (
-      await Promise.all(this.#hooks.map(async (each) => each.appliedWarnings?.(answer) ?? []))
-    ).flat();
-    return outages.length === 0 ? answer : { ...answer, warnings: [...(answer.warnings ?? []), ...outages] };
+    const read = ({ directory }: InventoryView): Promise<Described> =>
+      describeFormer(to, this.#inventory.changeNumber, { directory, history: this.#history });
+    return this.#apply(read, { ...options, isRollback: true }, author);
   }
 
   /** The hash also covers the head's local files that the plan overrides, so that a later edit needs a new confirmation. */
@@ -252,7 +227,6 @@ export class ClusterUseCases {
   }
 
   async #planDraft(draft: Draft, view: InventoryView): Promise<Plan> {
-    const { isUp, newTemplateErrors } = this.#inventory;
     const { description, warnings = [], check: checkInventory, hash, siteFiles, skipped } = draft;
     const proposal = this.#site.propose(siteFiles, skipped);
     const tooLarge = sizeErrors(description, view.directory);
@@ -267,10 +241,16 @@ export class ClusterUseCases {
       new Set(this.#site.harmless(unread, target.directory, true).errors),
     );
     if (missing.size > 0) throw siteError([...missing]);
+    const reviewed = {
+      change: target,
+      whole: target.directory,
+      restores: description.isFormer === true,
+      errors,
+      reject: checkInventory,
+    };
+    const rules = this.#inventory.review(reviewed);
     // The inventory must be valid before Slurm and the images are checked against it.
-    const ofFeatures = await Promise.all(this.#hooks.map(async (each) => each.planErrors?.(target) ?? []));
-    const inventoryErrors = [...errors, ...ofFeatures.flat()];
-    await checkInventory(inventoryErrors);
+    await checkInventory([...errors, ...(await rules.notes("values")).errors]);
     const review = await this.#site.review(proposal, target.directory);
     const harmless = this.#site.harmless(review.errors, target.directory);
     if (harmless.items.some((item) => !skipped.includes(item)))
@@ -282,36 +262,18 @@ export class ClusterUseCases {
         },
         view,
       );
-    const check = (found: readonly ValidationError[]): Promise<void> =>
-      checkTogether(checkInventory(found), review.errors);
+    if (review.errors.length > 0)
+      await throwTogether(checkInventory((await rules.notes("results")).errors), review.errors);
+    const verdict = await rules.verdict();
     await pollSockets();
-    const answer = await planResponse(target, view.directory, { hash, isUp });
+    const answer = await planResponse(target, view.directory, { hash, isUp: view.isUp });
     Object.assign(answer, secretChanges(target, view.directory, description.isFormer === true));
-    const touched = touchedNodes(target, answer);
-    const unused = localBootWarnings(touched, target.directory);
-    const allWarnings = [
-      ...warnings,
-      ...limitErrors(unread).map(skipWarning),
-      ...ineffectiveFiles(description),
-      ...machineWarnings(target.updated, view.directory, isUp),
-      ...identityWarnings(target, view),
-      ...laneWarnings([...target.added.map((after) => ({ after })), ...target.updated]),
-      ...unused,
-      ...bondWarnings(touched, target.directory, view.site),
-    ];
-    await check(await newTemplateErrors(touched, target.directory));
-    await check(await this.#inventory.fitErrors(target, (message) => allWarnings.push(message)));
+    const allWarnings = [...warnings, ...limitErrors(unread).map(skipWarning), ...verdict.warnings];
     if (allWarnings.length > 0) answer.warnings = allWarnings;
-    const hazards = this.#inventory.hazards(target);
+    const hazards = shownHazards(verdict);
     if (hazards.length > 0) answer.hazards = hazards;
-    await this.#inventory.checkServers(target);
-    await pollSockets();
-    const comparison = { change: target, stored: view.directory, proposed: target.directory };
-    const shown = {
-      ...withLiveUpdates(answer),
-      ...(await outcomesOf(comparison, this.#inventory.results)).shown,
-    };
-    const plan = { target, proposal, answer: this.#site.complete(shown, target, proposal, review) };
+    const shown = { ...withLiveUpdates(answer), ...verdict.outcomes };
+    const plan = { target, reviewed, proposal, answer: this.#site.complete(shown, target, proposal, review) };
     // Ports, certificates and hazards can change without a change to the inventory, so they are checked again.
     // Which files are skipped or overridden depends on the head and on the request.
     this.#cached =
@@ -322,38 +284,52 @@ export class ClusterUseCases {
   }
 
   /** Returns the cached plan if it is for this text. Nodes may have come up or gone down since it was made. */
-  #cachedPlan({ text, siteFiles }: Described, { directory }: InventoryView): Plan | undefined {
+  #cachedPlan({ text, siteFiles }: Described, { directory, isUp }: InventoryView): Plan | undefined {
     const proposal = this.#site.propose(siteFiles);
     if (this.#cached?.answer.hash !== this.#hash(text, proposal)) return undefined;
     if (!isDeepStrictEqual(proposal, this.#cached.proposal)) return undefined;
     const { target } = this.#cached;
     const { reassigned: _reassigned, ...answer } = this.#cached.answer;
-    return {
-      target,
-      proposal,
-      answer: { ...answer, ...runningNodesOf(target, directory, this.#inventory.isUp) },
-    };
+    const running = runningNodesOf(target, { stored: directory, proposed: target.directory }, isUp);
+    return { ...this.#cached, answer: { ...answer, ...running } };
   }
 
   async #apply(
-    desired: Described,
+    read: (view: InventoryView) => Described | Promise<Described>,
     options: ApplyOptions,
-    view: InventoryView,
     author: Author,
   ): Promise<PlanResponse> {
-    const cached = options.plan === undefined ? undefined : this.#cachedPlan(desired, view);
-    const overrideEdits = options.overrideEdits ?? (options.dryRun === true ? undefined : false);
-    const { target, answer } = cached ?? (await this.#plan(desired, view, overrideEdits));
-    // The site's slurm.conf may have changed since the plan was made.
-    if (cached !== undefined) await this.#inventory.checkServers(target);
-    checkPlan(answer, options);
-    if (options.dryRun === true || isEmptyPlan(answer)) return answer;
-    refuseHazards(cached === undefined ? (answer.hazards ?? []) : this.#inventory.hazards(target), options);
-    checkSecrets(answer, target, { force: options.force === true, isRollback: options.isRollback === true });
-    await this.#inventory.commit(target, planLines(answer), author);
-    for (const { afterCommit } of this.#hooks) await afterCommit?.(target);
-    return { ...answer, applied: true, number: this.#inventory.changeNumber };
+    const { dryRun = false, force = false, isRollback = false } = options;
+    const planOf = async (view: InventoryView): Promise<Plan> => {
+      const desired = await read(view);
+      const cached = options.plan === undefined ? undefined : this.#cachedPlan(desired, view);
+      const overrideEdits = options.overrideEdits ?? (dryRun ? undefined : false);
+      const plan = cached ?? (await this.#plan(desired, view, overrideEdits));
+      checkPlan(plan.answer, options.plan);
+      return plan;
+    };
+    // A plan lists what it needs to be accepted, so unlike a command's dry run, it is not refused for that.
+    if (dryRun) return (await this.#inventory.exclusive(planOf)).answer;
+    const { response, number } = await this.#inventory.change(
+      async (view) => {
+        const { target, reviewed, answer } = await planOf(view);
+        const describe = (): ChangeText<PlanResponse> => {
+          checkSecrets(answer, target, { force, isRollback });
+          return { response: answer, lines: planLines(answer), isEmpty: isEmptyPlan(answer) };
+        };
+        return { ...reviewed, describe };
+      },
+      options,
+      author,
+    );
+    return number === undefined ? response : { ...response, applied: true, number };
   }
+}
+
+/** A plan has its own fields for the nodes that are up. It shows each other refusal as a hazard. */
+function shownHazards({ hazards, refusals }: Verdict): Hazard[] {
+  const others = refusals.filter(({ reason }) => reason?.code !== "node-is-up");
+  return [...hazards, ...others.map(({ message }): Hazard => ({ requires: "force", message }))];
 }
 
 function unreadOf(wanted: WantedFiles | undefined): readonly ValidationError[] {
@@ -361,11 +337,10 @@ function unreadOf(wanted: WantedFiles | undefined): readonly ValidationError[] {
 }
 
 /** Reports the errors of the site's files together with those of the inventory. */
-async function checkTogether(
+async function throwTogether(
   inventoryCheck: Promise<void>,
   errors: readonly ValidationError[],
-): Promise<void> {
-  if (errors.length === 0) return inventoryCheck;
+): Promise<never> {
   const others = await inventoryCheck.then(
     () => [],
     (error: unknown) => {

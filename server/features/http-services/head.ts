@@ -53,17 +53,15 @@ export function create(core: CoreObjects): Hooks & { frontend: Frontend } {
     useCases: () => ({ frontend: new HttpServiceUseCases({ inventory, frontend }) }),
     components: () => [asComponent("frontend", frontend, { isShown: () => directory.services().length > 0 })],
 
-    planErrors: ({ checkedServices }) => frontend.check(checkedServices),
-    afterCommit: async ({ savedServices, removedServices }) => {
-      if (savedServices.length + removedServices.length > 0) await frontend.sync();
+    rules: {
+      values: [async ({ change }) => ({ errors: await frontend.check(change.checkedServices ?? []) })],
     },
-    appliedWarnings: async ({ services }) =>
-      services === undefined
-        ? []
-        : warningsAfterChange(
-            frontend,
-            services.map(({ name }) => name),
-          ),
+    afterCommit: async ({ savedServices, removedServices }) => {
+      if (savedServices.length + removedServices.length === 0) return [];
+      await frontend.sync();
+      const names = savedServices.map(({ after }) => after.name);
+      return warningsAfterChange(frontend, names);
+    },
 
     backendIds: () => frontend.backendIds(),
     serviceNodes: () => frontend.serviceNodes(),

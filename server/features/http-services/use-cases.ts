@@ -1,7 +1,6 @@
 import { type InventoryView, noChange } from "../../state/inventory/change.ts";
 import { diffService, isEmptyDiff } from "../../state/inventory/diff.ts";
-import type { Inventory } from "../../state/inventory/inventory.ts";
-import { serviceMembers } from "../../state/inventory/outcomes.ts";
+import type { Inventory, Plan } from "../../state/inventory/inventory.ts";
 import { planServices } from "../../state/inventory/service-change.ts";
 import { ErrorList } from "../../state/inventory/validate/report.ts";
 import { AppError } from "../../base/lib/errors.ts";
@@ -15,7 +14,6 @@ import type { DescribedService, HttpService } from "../../state/model/http-servi
 import type { ServiceResponse } from "../../state/model/responses/services.ts";
 import type { OverwriteCheck } from "../../state/model/operation.ts";
 import type { Author } from "../../state/store/history-store.ts";
-import { warningsAfterChange } from "./change-warnings.ts";
 import type { Frontend } from "./frontend.ts";
 
 type Deps = { inventory: Inventory; frontend: Frontend };
@@ -42,79 +40,85 @@ export class HttpServiceUseCases {
 
   add(request: ServiceRequest, author: Author): Promise<ChangeResult> {
     const { name } = request;
-    return this.#change((view) => {
+    return this.#change(request, author, (view) => {
       if (view.directory.service(name) !== undefined)
         throw new AppError("conflict", `the service ${name} already exists`, {
           hint: `provision set-service ${name}`,
         });
-      return this.#save(undefined, request, view, author);
+      return planSave(undefined, request, view);
     });
   }
 
   update(request: ServiceRequest, author: Author, refuseOverwrites?: OverwriteCheck): Promise<ChangeResult> {
-    return this.#change((view) =>
-      this.#save(existingService(request.name, view.directory), request, view, author, refuseOverwrites),
+    return this.#change(request, author, (view) =>
+      planSave(existingService(request.name, view.directory), request, view, refuseOverwrites),
     );
   }
 
-  remove({ name, dryRun = false }: RemoveServiceRequest, author: Author): Promise<ChangeResult> {
-    const { inventory, frontend } = this.#deps;
-    return inventory.exclusive(async ({ directory }) => {
+  async remove({ name, dryRun = false }: RemoveServiceRequest, author: Author): Promise<ChangeResult> {
+    const plan = ({ directory }: InventoryView): Plan<ChangeResult> => {
       const service = existingService(name, directory);
-      const result = resultOf(diffService(service, undefined), dryRun);
-      if (dryRun) return result;
-      await inventory.commit({ removedServices: [service] }, result.lines, author);
-      await frontend.sync();
-      return result;
-    });
+      const response = resultOf(diffService(service, undefined), dryRun);
+      return {
+        change: { ...noChange, removedServices: [service] },
+        reject: `cannot remove the service ${name}`,
+        describe: () => ({ response, lines: response.lines, isEmpty: false }),
+      };
+    };
+    return (await this.#deps.inventory.change(plan, { dryRun }, author)).response;
   }
 
-  /** The wait for the health checks is outside the inventory's lock, so that it delays no other change. */
-  async #change(save: (view: InventoryView) => Promise<ChangeResult>): Promise<ChangeResult> {
-    const { inventory, frontend } = this.#deps;
-    const result = await inventory.exclusive(save);
-    const warnings = result.dryRun ? [] : await warningsAfterChange(frontend, result.changed);
-    return warnings.length === 0 ? result : { ...result, warnings };
-  }
-
-  async #save(
-    before: HttpService | undefined,
-    { dryRun = false, ...fields }: ServiceRequest,
-    { directory }: InventoryView,
+  /** Stores a service, and reports it as failed if HAProxy does not serve it. */
+  async #change(
+    request: ServiceRequest,
     author: Author,
-    refuseOverwrites?: OverwriteCheck,
+    planner: (view: InventoryView) => Plan<ChangeResult>,
   ): Promise<ChangeResult> {
-    const { inventory, frontend } = this.#deps;
-    const { name } = fields;
-    const errors = new ErrorList();
-    const { savedServices, checkedServices } = planServices(
-      { services: [edited(before, fields)], merge: true },
-      { stored: directory, proposed: directory },
-      (path, message) => errors.report(path.slice(2), message),
-    );
-    for (const { path, message } of await frontend.check(checkedServices))
-      errors.report(path.slice(2), message);
-    errors.throwIfAny(`cannot ${before === undefined ? "add" : "set"} the service ${clipped(name, 63)}`);
-    refuseOverwrites?.("service", savedServices);
-    // A cluster file may have a range with two readings, but a newly typed one is refused here.
-    if (typeof fields.nodes === "string" && fields.nodes !== before?.nodes)
-      nodesOfRange(fields.nodes, directory);
-    const members = serviceMembers({
-      change: { ...noChange, savedServices },
-      stored: directory,
-      proposed: directory,
-    });
-    const result = resultOf(diffService(before, savedServices[0]?.after ?? before), dryRun, members);
-    if (dryRun || savedServices.length === 0) return result;
-    await inventory.commit({ savedServices }, result.lines, author);
-    await frontend.sync();
-    const { problem } = await this.get(name);
-    if (problem === undefined) return result;
+    const { name } = request;
+    const { response, number } = await this.#deps.inventory.change(planner, request, author);
+    if (number === undefined) return response;
+    const { problem } = (await this.list()).find((each) => each.name === name) ?? {};
+    if (problem === undefined) return response;
     return {
-      ...result,
+      ...response,
       failed: [{ name, message: `saved, but ${problem}`, reason: { code: "not-served" } }],
     };
   }
+}
+
+function planSave(
+  before: HttpService | undefined,
+  { dryRun = false, ...fields }: ServiceRequest,
+  { directory }: InventoryView,
+  refuseOverwrites?: OverwriteCheck,
+): Plan<ChangeResult> {
+  const errors = new ErrorList();
+  const services = planServices(
+    { services: [edited(before, fields)], merge: true },
+    { stored: directory, proposed: directory },
+    errors.report,
+  );
+  const { savedServices } = services;
+  return {
+    change: { ...noChange, ...services },
+    errors: errors.list(),
+    reject: (found) => {
+      const byField = new ErrorList();
+      for (const { path, message } of found) byField.report(path.slice(2), message);
+      byField.throwIfAny(
+        `cannot ${before === undefined ? "add" : "set"} the service ${clipped(fields.name, 63)}`,
+      );
+    },
+    describe: ({ outcomes: { members }, warnings }) => {
+      refuseOverwrites?.("service", savedServices);
+      // A cluster file may have a range with two readings, but a newly typed one is refused here.
+      if (typeof fields.nodes === "string" && fields.nodes !== before?.nodes)
+        nodesOfRange(fields.nodes, directory);
+      const result = resultOf(diffService(before, savedServices[0]?.after ?? before), dryRun, members);
+      const response = warnings.length === 0 ? result : { ...result, warnings };
+      return { response, lines: result.lines, isEmpty: savedServices.length === 0 };
+    },
+  };
 }
 
 /** Applies a request. Removing the certificate also removes its key. */
@@ -125,7 +129,7 @@ function edited(before: HttpService | undefined, fields: Omit<ServiceRequest, "d
   return Object.fromEntries(entries) as DescribedService;
 }
 
-function resultOf(diff: PlannedChange, dryRun: boolean, members: MemberChange[] = []): ChangeResult {
+function resultOf(diff: PlannedChange, dryRun: boolean, members: readonly MemberChange[] = []): ChangeResult {
   if (isEmptyDiff(diff))
     return { dryRun, changed: [], unchanged: [diff.name], failed: [], lines: [], changes: [] };
   const lines = planLines({ services: [diff], members });

@@ -4,6 +4,7 @@ import { systemClock } from "../../base/lib/clock.ts";
 import { headName } from "../../state/config/head-name.ts";
 import { imageNameOf } from "../../state/model/image-reference.ts";
 import { slurmHoldText } from "../../state/model/job-rules.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
 import { mayBeRunning } from "../../state/model/root-readers.ts";
 import { kindOf } from "../../state/model/site-files.ts";
 import type { CoreObjects } from "../../wiring/core-objects.ts";
@@ -15,7 +16,7 @@ import { checkSlurmInventory, lostFeatureWarnings } from "./inventory-check.ts";
 import { confirmRules, holdWarnings, powerCycleRefusal, withSlurmWork } from "./job-rules.ts";
 import { mungeKeyRotation } from "./key-rotation.ts";
 import { slurmOperations } from "./operations.ts";
-import { partitionsOf } from "./partitions.ts";
+import { partitionMembers } from "./partitions.ts";
 import { slurmStatusSchema } from "./responses.ts";
 import { reviewSlurmSite } from "./site-check.ts";
 import { neededItems } from "./site-files.ts";
@@ -67,19 +68,23 @@ export function create(core: CoreObjects): Slurm {
     writtenData: () => (slurm.runsController ? queueOf(slurm) : undefined),
     mungeKey: mungeKeyRotation(slurm, supervisor),
 
-    checkInventory: (propose) =>
-      checkSlurmInventory(
-        {
-          cluster: slurm,
-          directory,
-          catalog,
-          supervisor,
-          mayBeRunning: (node) => mayBeRunning(tracker.stateOf(node), systemClock.nowMs()),
+    rules: {
+      state: [
+        async ({ proposed }) => {
+          const mayRun = (node: ClusterNode): boolean =>
+            mayBeRunning(tracker.stateOf(node), systemClock.nowMs());
+          await checkSlurmInventory(
+            { cluster: slurm, directory, catalog, supervisor, mayBeRunning: mayRun },
+            proposed,
+          );
+          return {};
         },
-        propose,
-      ),
-    lostGroupWarnings: (group, before) => lostFeatureWarnings(slurm, group, before),
-    partitions: (each) => partitionsOf(slurm, each),
+        ({ change, stored }) => ({
+          warnings: change.removedGroups.flatMap(({ name }) => lostFeatureWarnings(slurm, name, stored)),
+        }),
+      ],
+      members: (comparison) => partitionMembers(slurm, comparison),
+    },
 
     neededItems: (proposed) => neededItems(proposed, slurm.setup),
     usesSiteFile: (path) => kindOf(path) === "slurm" && slurm.setup !== undefined,

@@ -29,10 +29,9 @@ type Deps = {
  * differs from the present inventory, so that an existing problem blocks no other change.
  * @throws AppError("conflict")
  */
-export async function checkSlurmInventory(deps: Deps, propose: () => Directory): Promise<void> {
+export async function checkSlurmInventory(deps: Deps, proposed: Directory): Promise<void> {
   const { cluster, directory } = deps;
-  if (cluster.setup === undefined || cluster.beingDisabled === "all") return;
-  const proposed = propose();
+  if (cluster.setup === undefined || cluster.beingDisabled === "all" || proposed === directory) return;
   const isBlockedIn = (node: ClusterNode | undefined, each: Directory): boolean =>
     node !== undefined &&
     blockedDirectory(node, each) !== undefined &&

@@ -1,10 +1,21 @@
 import { orUndefined } from "../../base/lib/errors.ts";
+import { type Comparison, memberChange } from "../../state/inventory/outcomes.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { joinedGroups } from "../../state/model/lineage.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
+import type { MemberChange } from "../../state/model/responses/changes.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
 import type { SlurmCluster } from "./cluster.ts";
 import { expandHostList, isDefaultsName, pairsOf, parseConf } from "./conf-syntax.ts";
+
+/** Returns the changed members of the partitions that exist before a change. */
+export function partitionMembers(cluster: SlurmCluster, { stored, proposed }: Comparison): MemberChange[] {
+  if (proposed === stored) return [];
+  const after = partitionsOf(cluster, proposed);
+  return [...partitionsOf(cluster, stored)].flatMap(([name, nodes]) =>
+    memberChange("partition", name, nodes, after.get(name) ?? nodes),
+  );
+}
 
 /** Returns the inventory's nodes in each partition of the head's controller. The partitions of another controller are not known. */
 export function partitionsOf(cluster: SlurmCluster, directory: Directory): Map<string, ClusterNode[]> {

@@ -24,7 +24,10 @@ export function discoveryComponent(
         failure: "cannot store the MAC addresses of new machines",
       };
       const locating = { intervalMs: 5000, log, failure: "cannot look for unknown machines on the switches" };
-      loops = [every(learning, (signal) => useCases.learn(signal))];
+      const learn = async (signal: AbortSignal): Promise<void> => {
+        for (const warning of await useCases.learn(signal)) log.warn({}, warning);
+      };
+      loops = [every(learning, learn)];
       if (switches.isConfigured) loops.push(every(locating, (signal) => useCases.locate(signal)));
     },
     stop: async () => void (await Promise.all(loops.map((loop) => loop.stop()))),

@@ -7,10 +7,13 @@ import { type MatchFacts, matchMachines, type Mismatch, needsConsent } from "./m
 /** Returns what keeps unknown machines from being nodes, going by the last reading of the switches. */
 function mismatches(facts: MatchFacts): Mismatch[] {
   const { matches, mismatches } = matchMachines(facts);
-  return [
-    ...mismatches,
-    ...matches.filter(({ isSerial, kind }) => !isSerial || kind !== "first").map(needsConsent),
-  ];
+  const held = matches.flatMap((match): Mismatch | never[] => {
+    const { node, machine, isSerial, kind } = match;
+    if (!isSerial || kind !== "first") return needsConsent(match);
+    const message = facts.serialReports.of(machine.mac)?.refusal;
+    return message === undefined ? [] : { node, macs: [machine.mac], message };
+  });
+  return [...mismatches, ...held];
 }
 
 export const discoveryFindings: FeatureFindings<MatchFacts> = {

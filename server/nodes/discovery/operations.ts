@@ -1,6 +1,7 @@
 import { z } from "zod";
+import { consents } from "../../state/model/hazards.ts";
 import { operation } from "../../state/model/operation.ts";
-import { dryRun, flag, optionalText } from "../../state/model/request-fields.ts";
+import { bmcMoved, dryRun, flag, optionalText } from "../../state/model/request-fields.ts";
 import type { DiscoveryUseCases } from "./use-cases.ts";
 
 export const discoveryOperations = {
@@ -12,6 +13,7 @@ export const discoveryOperations = {
       range: optionalText.describe("The nodes, as a range. Default: all."),
       apply: flag.describe("Store the matches. Without it, the request is a dry run."),
       replace: flag.describe("Also let a machine take over a node that names another machine."),
+      bmcMoved,
       dryRun,
     }),
     response: "inventoryChange",
@@ -49,6 +51,7 @@ or these for v3. Without privacyPassword, the requests are not encrypted.
           range: ["[range]", "nodes to match (default: all)"],
           apply: ["--apply", "store the matches"],
           replace: ["--replace", "let a machine take over a node that names another machine"],
+          bmcMoved: ["--bmc-moved", "confirm that the machines' BMCs have the nodes' addresses"],
         },
         output: () => ({ done: "identified", wouldBe: "would identify (with --apply)" }),
       },
@@ -58,8 +61,15 @@ or these for v3. Without privacyPassword, the requests are not encrypted.
         verb: "Match",
         subject: "",
         title: () => "Match machines to nodes",
-        options: [{ name: "replace", label: "Let machines replace those that nodes name" }],
-        request: (values) => ({ apply: true, replace: values("replace") !== "" }),
+        options: [
+          { name: "replace", label: "Let machines replace those that nodes name" },
+          { name: "bmcMoved", label: consents.bmcMoved.label },
+        ],
+        request: (values) => ({
+          apply: true,
+          replace: values("replace") !== "",
+          bmcMoved: values("bmcMoved") !== "",
+        }),
         // A failed node would block the dialog, although the other matches can be stored.
         outcome: ({ lines, failed, warnings = [] }) => ({
           lines: [

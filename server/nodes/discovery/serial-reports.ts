@@ -12,6 +12,8 @@ export type SerialReport = {
   serial: Serial | undefined;
   error: string | undefined;
   isWaiting: boolean;
+  /** Why the inventory's rules have refused to store the machine at its first boot. */
+  refusal?: string | undefined;
 };
 
 type Deps = {
@@ -48,8 +50,18 @@ export class SerialReports {
       .trim()
       .slice(0, 80)
       .replaceAll(/[^ -~]/g, "?");
-    this.#byMac.set(mac, { text, serial, error, atMs: this.#deps.clock.nowMs() });
+    const former = this.#byMac.peek(mac);
+    const refusal = former?.serial === serial ? former?.refusal : undefined;
+    this.#byMac.set(mac, { text, serial, error, refusal, atMs: this.#deps.clock.nowMs() });
     this.#hasListed ||= this.isListed(mac);
+  }
+
+  /** Records why a machine was not stored, and returns true if that reason is new. */
+  noteRefusal(mac: Mac, refusal: string): boolean {
+    const report = this.#byMac.peek(mac);
+    if (report === undefined || report.refusal === refusal) return false;
+    report.refusal = refusal;
+    return true;
   }
 
   of(mac: Mac): SerialReport | undefined {

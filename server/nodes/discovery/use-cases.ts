@@ -1,22 +1,25 @@
 import { systemClock } from "../../base/lib/clock.ts";
-import { AppError, limitErrors } from "../../base/lib/errors.ts";
-import { type InventoryView, noChange, type NodeUpdate } from "../../state/inventory/change.ts";
 import { allFiles, diffNode } from "../../state/inventory/diff.ts";
-import type { Inventory } from "../../state/inventory/inventory.ts";
-import { validateChange } from "../../state/inventory/validate/change.ts";
-import { matchLine } from "../../state/model/learned-machine.ts";
+import type { Inventory, Plan } from "../../state/inventory/inventory.ts";
 import { relayPortText } from "../../state/model/machine-identity.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { ChangeResult } from "../../state/model/responses/changes.ts";
 import { type Author, firstBoot } from "../../state/store/history-store.ts";
-import { naturalOrder } from "../../../common/natural-order.ts";
+import type { Mac } from "../../base/lib/mac.ts";
 import type { Discovery } from "./create.ts";
 import { type Match, type MatchFacts, matchMachines, needsConsent } from "./match.ts";
+import { planMatches } from "./plan-matches.ts";
 
 type Deps = MatchFacts & Discovery & { inventory: Inventory };
 
-export type DiscoverRequest = { range?: string; apply?: boolean; replace?: boolean; dryRun?: boolean };
+export type DiscoverRequest = {
+  range?: string;
+  apply?: boolean;
+  replace?: boolean;
+  bmcMoved?: boolean;
+  dryRun?: boolean;
+};
 
 /** The ports of a node, as `sw1/Gi1/0/7`. `seen` has those on which its MAC addresses were last seen. `error` is why the plan cannot be compared. */
 export type Cabling = {
@@ -42,20 +45,21 @@ export class DiscoveryUseCases {
   /** Lists the matches of unknown machines and, with `apply`, stores them as one change of the inventory. */
   async discover(request: DiscoverRequest, author: Author, signal?: AbortSignal): Promise<ChangeResult> {
     const { directory, switches, inventory } = this.#deps;
-    const { range, replace = false } = request;
+    const { range, replace = false, bmcMoved } = request;
     const dryRun = request.dryRun === true || request.apply !== true;
     const named =
       range === undefined ? undefined : new Set(nodesOfRange(range, directory).map(({ id }) => id));
     const isWanted = ({ node }: { node?: ClusterNode }): boolean =>
       named === undefined || (node !== undefined && named.has(node.id));
     await switches.read(signal);
-    return inventory.exclusive(async (view) => {
+    const plan = async (): Promise<Plan<ChangeResult>> => {
       const { matches, mismatches } = matchMachines(this.#deps);
       const { accepted = [], held = [] } = Object.groupBy(matches.filter(isWanted), ({ kind }) =>
         replace || kind !== "replacement" ? "accepted" : "held",
       );
-      const { updated, lines } = await this.#store(accepted, view, dryRun ? undefined : author);
-      const failed = [...mismatches.filter(isWanted), ...held.map(needsConsent)].map(
+      const { draft, lines, refused } = await planMatches(accepted, this.#deps, { bmcMoved });
+      const { updated } = draft.change;
+      const failed = [...mismatches.filter(isWanted), ...held.map(needsConsent), ...refused].map(
         ({ node, macs, message }) => ({
           name: node?.name ?? macs.join(),
           message,
@@ -65,39 +69,55 @@ export class DiscoveryUseCases {
         .errors()
         .filter((error) => !failed.some(({ message }) => message === error));
       failed.push(...unreported.map((message) => ({ name: "switches", message })));
-      const warnings = switches.warnings();
-      return {
-        dryRun,
-        changed: updated.map(({ after }) => after.name),
-        unchanged: [],
-        failed: failed.map((each) => ({ ...each, reason: { code: "no-match" } })),
-        lines: lines.length + failed.length === 0 ? ["no unknown machine matches a node"] : lines,
-        ...(warnings.length === 0 ? {} : { warnings }),
-        changes: updated.map(({ before, after }) => diffNode(before, after, allFiles)),
+      const describe: Plan<ChangeResult>["describe"] = ({ warnings: ofRules, hazards, outcomes }) => {
+        const warnings = [...switches.warnings(), ...ofRules];
+        const response = {
+          dryRun,
+          changed: updated.map(({ after }) => after.name),
+          unchanged: [],
+          failed: failed.map((each) => ({ ...each, reason: { code: "no-match" } })),
+          lines: lines.length + failed.length === 0 ? ["no unknown machine matches a node"] : lines,
+          ...(warnings.length === 0 ? {} : { warnings }),
+          ...(hazards.length === 0 ? {} : { hazards }),
+          changes: updated.map(({ before, after }) => diffNode(before, after, allFiles)),
+          ...(outcomes.members && { members: outcomes.members }),
+        };
+        return { response, lines, isEmpty: updated.length === 0 };
       };
-    });
+      return { ...draft, describe };
+    };
+    return (await inventory.change(plan, { bmcMoved, dryRun }, author)).response;
   }
 
-  /** Stores the matches that need no administrator: a serial number of a node that has never had a machine. Call it repeatedly. */
-  async learn(signal: AbortSignal): Promise<void> {
+  /**
+   * Stores the matches that need no administrator: a serial number of a node that has never had a machine. Call it repeatedly.
+   * Returns the rules' warnings, and each of their refusals once.
+   */
+  async learn(signal: AbortSignal): Promise<readonly string[]> {
     const { directory, serialReports, switches, inventory } = this.#deps;
     const automatic = (): Match[] =>
       matchMachines(this.#deps).matches.filter(({ isSerial, kind }) => isSerial && kind === "first");
-    if (!serialReports.takeListed()) return;
+    if (!serialReports.takeListed()) return [];
     // A node that is known only by its switch port could claim the same machine.
     const hasRival = directory
       .nodes()
       .some((node) => node.serial === undefined && node.macs.length === 0 && switches.hasPlan(node));
     const found = new Set(automatic().map(({ machine }) => machine.mac));
-    if (found.size === 0) return;
+    if (found.size === 0) return [];
     if (hasRival) await switches.read(signal);
-    await inventory.exclusive((view) =>
-      this.#store(
-        automatic().filter(({ machine }) => found.has(machine.mac)),
-        view,
-        firstBoot,
-      ),
-    );
+    const plan = async (): Promise<Plan<{ warnings: readonly string[] }>> => {
+      const matches = automatic().filter(({ machine }) => found.has(machine.mac));
+      const { draft, lines, refused } = await planMatches(matches, this.#deps, {});
+      const news: string[] = [];
+      for (const { node, macs, message } of refused)
+        if (serialReports.noteRefusal(macs[0] as Mac, message)) news.push(`${node?.name}: ${message}`);
+      const isEmpty = lines.length === 0;
+      return {
+        ...draft,
+        describe: ({ warnings }) => ({ response: { warnings: [...news, ...warnings] }, lines, isEmpty }),
+      };
+    };
+    return (await inventory.change(plan, {}, firstBoot)).response.warnings;
   }
 
   /** Reads the switches if an unknown machine has recently sent a request, or the last attempt has failed. Call it repeatedly. */
@@ -145,36 +165,5 @@ export class DiscoveryUseCases {
         error: port.error,
       };
     });
-  }
-
-  /** Validates matches, and commits them if there is an `author`. Call it inside `exclusive`. */
-  async #store(
-    matches: readonly Match[],
-    view: InventoryView,
-    author: Author | undefined,
-  ): Promise<{ updated: NodeUpdate[]; lines: string[] }> {
-    const { inventory } = this.#deps;
-    const sorted = matches.toSorted((one, other) => naturalOrder(one.node.name, other.node.name));
-    const updated = sorted.map((match) => ({ before: match.node, after: this.#nodeAfter(match) }));
-    const lines = sorted.map(({ node, machine, rule, kind }, index) => {
-      const serial = updated[index]?.after.serial;
-      const former = [...node.macs, ...(serial === node.serial ? [] : [`serial number ${node.serial}`])];
-      return matchLine(node.name, machine.mac, rule, kind === "replacement" ? former : []);
-    });
-    const errors = validateChange({ ...noChange, updated }, view);
-    if (errors.length > 0)
-      throw new AppError("conflict", "the matches would make the inventory invalid", {
-        errors: limitErrors(errors),
-      });
-    if (author !== undefined && updated.length > 0) await inventory.commit({ updated }, lines, author);
-    return { updated, lines };
-  }
-
-  #nodeAfter({ node, machine, kind }: Match): ClusterNode {
-    if (kind !== "replacement") return { ...node, macs: [...node.macs, machine.mac] };
-    // Any identifier of the former machine would still let it boot as the node.
-    const { serial, uuid: _uuid, clientIds: _ids, ...rest } = node;
-    const reported = serial === undefined ? undefined : this.#deps.serialReports.of(machine.mac)?.serial;
-    return { ...rest, macs: [machine.mac], ...(reported === undefined ? {} : { serial: reported }) };
   }
 }

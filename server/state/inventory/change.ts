@@ -40,10 +40,13 @@ export type InventoryView = {
   /** Returns the node that runs with an address. It keeps that address until it boots. */
   runningAt?: (ip: Ipv4) => ClusterNode | undefined;
   isLost?: (node: ClusterNode) => boolean;
+  isUp: (node: ClusterNode) => boolean;
   hasBeenUp?: (node: ClusterNode) => boolean;
   bmcAccounts?: BmcAccounts;
   /** Returns the machine that may still use its lease on an address. It need not have an agent or be a node. */
   leasedTo?: (ip: Ipv4) => Mac | undefined;
+  /** Probes addresses for `responderAt`. */
+  probe?: (ips: readonly Ipv4[]) => Promise<unknown>;
   /** Returns the device that has replied to a probe of an address. It knows only the addresses that the current change has probed. */
   responderAt?: (ip: Ipv4) => { mac?: Mac } | undefined;
   /** The site's own DNS records, whose names no node can get. */
@@ -75,6 +78,8 @@ export type Change = {
   renamesGroup?: true;
   savedServices: readonly { before: HttpService | undefined; after: HttpService }[];
   removedServices: readonly HttpService[];
+  /** The services whose ports and certificates must be checked on the head. */
+  checkedServices?: readonly HttpService[];
   siteFiles: readonly SiteFileUpdate[];
   suspects?: readonly Suspect[] | undefined;
 };

@@ -1,5 +1,5 @@
 import { optionError } from "../dhcp-options/option-text.ts";
-import { AppError } from "../../base/lib/errors.ts";
+import { AppError, type ValidationError } from "../../base/lib/errors.ts";
 import { limits } from "../../base/lib/limits.ts";
 import type {
   CommonFields,
@@ -7,6 +7,7 @@ import type {
   OptionValue,
   UpdateNodesRequest,
 } from "../model/change-requests.ts";
+import type { Suspect } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import { readHostName, toLabel } from "../model/host-name.ts";
 import { rejection } from "../model/inventory-errors.ts";
@@ -15,24 +16,24 @@ import { expandNewNames } from "../model/node-range.ts";
 import { type ClusterNode, type DhcpOption, type Group, nameError } from "../model/node.ts";
 import { fileNamedLink, pathText, shapeAt } from "../model/settings/path.ts";
 import { readSettings, type Settings } from "../model/settings/settings.ts";
-import { type Change, type InventoryView, noChange, type NodeUpdate } from "./change.ts";
+import type { InventoryView, NodeUpdate } from "./change.ts";
 import { rejectCountedAddresses, withCountedAddresses } from "./counted-addresses.ts";
 import { isSameSettings } from "./diff.ts";
 import { editedGroups, withGroupArguments, withNodeArguments } from "./list-edits.ts";
 import { inheritsFile, withFiles, withoutContent, withOwnContents } from "./node-files.ts";
 import { readNote } from "./note.ts";
 import { expandMacs, expandPerNodeFields } from "./per-node.ts";
-import { validateChange, validateValues } from "./validate/change.ts";
+import { validateValues } from "./validate/change.ts";
 import { below, ErrorList, type Report } from "./validate/report.ts";
 import { allGroup, allIsImplied, lineagesOf } from "../model/lineage.ts";
 import { secretMarker } from "./file-access.ts";
 
-/** Applies a request to these nodes, and returns all of them, changed or not. @throws AppError("invalid") with all errors */
+/** Applies a request to these nodes, and returns all of them, changed or not. @throws AppError("invalid") if a large request has errors */
 export function editNodes(
   nodes: readonly ClusterNode[],
   request: UpdateNodesRequest,
   view: InventoryView,
-): NodeUpdate[] {
+): { edits: NodeUpdate[]; errors: ValidationError[] } {
   const errors = new ErrorList();
   const { report } = errors;
   const fields = expandPerNodeFields(request, nodes.length, report);
@@ -46,7 +47,7 @@ export function editNodes(
   const mark = secretMarker(view);
   // Nodes that shared a list of groups share the new one too.
   const groupLists = new Map<readonly string[], readonly string[]>();
-  const updated = nodes.map((before, index) => {
+  const edits = nodes.map((before, index) => {
     const { id, machineId, sshPublicKey, addedAtMs } = before;
     const macs = request.macs === undefined ? before.macs : fields.macs(index);
     const after: ClusterNode = {
@@ -72,9 +73,7 @@ export function editNodes(
       ),
     };
   });
-  validateEdit({ updated }, request, view, errors);
-  errors.throwIfAny(rejection.updateNodes(request.range));
-  return updated;
+  return { edits, errors: errors.list() };
 }
 
 /** Returns one new name for each node, or none after an error. */
@@ -100,15 +99,12 @@ function newNames(text: string, count: number, report: Report): readonly string[
   return names;
 }
 
-/**
- * Applies a request to a group. `before` is undefined for a new group. `updated` has the nodes that get their own content for a file.
- * @throws AppError("invalid") with all errors
- */
+/** Applies a request to a group. `before` is undefined for a new group. `updated` has the nodes that get their own content for a file. */
 export function editGroup(
   before: Group | undefined,
   request: GroupRequest,
   view: InventoryView,
-): { after: Group; updated: NodeUpdate[] } {
+): { after: Group; updated: NodeUpdate[]; errors: ValidationError[] } {
   const errors = new ErrorList();
   validateGroupNames({ ...request, groups: [] }, view, errors.report);
   const groups = editedGroups(before?.groups ?? [], request, view.directory);
@@ -128,9 +124,7 @@ export function editGroup(
   );
   const updated = nodeFiles.length === 0 ? [] : membersWithContents(after, nodeFiles, view, errors.report);
   rejectCountedAddresses(after.settings, errors.report);
-  validateEdit({ savedGroups: [{ before, after }], updated }, request, view, errors);
-  errors.throwIfAny(rejection.group(request.name));
-  return { after, updated };
+  return { after, updated, errors: errors.list() };
 }
 
 function membersWithContents(
@@ -149,26 +143,9 @@ function membersWithContents(
   });
 }
 
-const editedLists: ReadonlyMap<string, string> = new Map([
-  ["addGroups", "groups"],
-  ["addKernelArguments", "kernelArguments"],
-]);
-
-/**
- * Validates a change against the whole inventory, and adds its errors to the list.
- * An invalid value that the request gives to all its nodes is not repeated for each of them.
- */
-export function validateEdit(
-  change: Partial<Change>,
-  { privateFiles = [] }: CommonFields,
-  view: InventoryView,
-  errors: ErrorList,
-): void {
-  const suspects = privateFiles.map((path) => ({ path, reason: "other users cannot read the local file" }));
-  const reported = new Set(errors.list().map(({ path: [field = ""] }) => editedLists.get(field) ?? field));
-  const repeated = new Set(["image", "kernelArguments", "groups"].filter((field) => reported.has(field)));
-  for (const { path, message, reason } of validateChange({ ...noChange, ...change, suspects }, view))
-    if (!repeated.has(path[2] ?? "")) errors.report(path, message, reason);
+/** Returns the files of a request whose local source suggests that they are private. */
+export function suspectsOf({ privateFiles = [] }: CommonFields): Suspect[] {
+  return privateFiles.map((path) => ({ path, reason: "other users cannot read the local file" }));
 }
 
 export function validateGroupNames(

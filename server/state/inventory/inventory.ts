@@ -1,34 +1,29 @@
 import pLimit from "p-limit";
 import { pollSockets } from "../../base/lib/slices.ts";
-import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
+import { AppError, type ValidationError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Description } from "../model/description.ts";
-import type { Directory } from "../model/directory.ts";
-import { rejection, similarityKey } from "../model/inventory-errors.ts";
+import type { Consent } from "../model/hazards.ts";
 import type { ClusterNode, SshHostKey } from "../model/node.ts";
 import { shortened } from "../model/plan-text.ts";
-import type { Hazard } from "../model/responses/changes.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
+import { usesHeadFiles } from "../model/settings/head-files.ts";
 import { privatePathsOf } from "../model/settings/secret-files.ts";
-import type { EffectiveSettings, Settings } from "../model/settings/settings.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
 import type { HistoryWrites, InventoryChange, NodeStore } from "../store/node-store.ts";
 import type { KeptRecords, LastBoot, Removal, RemovedMachines } from "../store/removed-machines.ts";
-import { beforeOf, type Change, type InventoryView, linesKept, noChange, summaryOf } from "./change.ts";
+import { beforeOf, type Change, type InventoryView, linesKept, summaryOf } from "./change.ts";
 import { AddressProbes, type ProbeAddresses } from "./address-probes.ts";
-import { addressesInUse, heldAddresses, readdressed } from "./addresses-in-use.ts";
-import { movedBmcs, rememberBmcs } from "./moved-bmcs.ts";
-import { changedNodes, inheritingNodes, withGroupsAndSiteFiles } from "./affected-nodes.ts";
-import { LiveDirectory } from "./live-directory.ts";
-import type { DerivedResults } from "./outcomes.ts";
+import { rememberBmcs } from "./moved-bmcs.ts";
+import type { LiveDirectory } from "./live-directory.ts";
+import { type Draft, refuseUnaccepted, Review, type Verdict } from "./rules/review.ts";
+import type { Rules } from "./rules/rule.ts";
 import { addressError, bmcReservationError } from "./validate/change.ts";
 import { inventoryErrors } from "./validate/inventory.ts";
 import { sizeErrors } from "./validate/size.ts";
 import { storedTextErrors } from "./validate/text.ts";
 import { siteFilesOf } from "../model/site-files.ts";
 import { updatedSiteFiles } from "./site-file-change.ts";
-
-type Warn = (message: string) => void;
 
 type StoreFields = Required<Omit<InventoryChange, "formerIds" | "record" | "kept" | "restored">> &
   Pick<Change, "siteFiles">;
@@ -51,50 +46,49 @@ export type InventoryDeps = {
   directory: LiveDirectory;
   /** Returns the current state that a change is planned and validated against. */
   view: () => InventoryView;
-  isUp: (node: ClusterNode) => boolean;
   probeAddresses?: ProbeAddresses;
   history: HistoryStore;
-  /** Renders the overlays of some nodes in a proposed inventory, and returns the errors. */
-  renderErrors: (nodes: readonly ClusterNode[], directory: Directory) => Promise<readonly ValidationError[]>;
-  /** Returns nodes whose templates may fail in a proposed inventory because of a change to other nodes or to groups. */
-  dependentNodes?: (stored: Directory, proposed: Directory) => readonly ClusterNode[];
-  /** Returns the new errors of nodes whose root file or partitions would not fit in their memory or on their disks. */
-  fitErrors?: (nodes: readonly ClusterNode[], proposed: Directory) => Promise<readonly ValidationError[]>;
-  /** Returns the new errors of nodes whose files could not be installed over their image, or are rejected by its programs. */
-  fileErrors?: (
-    nodes: readonly ClusterNode[],
-    proposed: Directory,
-    warn: Warn,
-  ) => Promise<readonly ValidationError[]>;
-  /** Returns the errors that the programs of the nodes' present images find in the stored files. */
-  storedFileErrors?: () => Promise<readonly ValidationError[]>;
-  /** Rejects if a server of the head could not run with a proposed inventory, which `proposed` builds on demand. */
-  checkServers?: (proposed: () => Directory) => Promise<void>;
-  results?: DerivedResults;
+  rules: Rules;
+  /** Returns the errors that rendering these nodes, or the programs of their present images, find in the stored files. */
+  storedFileErrors: (rendered: readonly ClusterNode[]) => Promise<readonly ValidationError[]>;
+  /** Runs after a change has been stored and the lock released, so it may wait. Returns further warnings. */
+  afterCommit?: (change: Change) => Promise<string[]>;
 };
 
+/** A use case plans this. `describe` runs before the change is stored, because it compares with the stored inventory. It may throw. */
+export type Plan<Response> = Draft & {
+  describe: (verdict: Verdict) => ChangeText<Response> | Promise<ChangeText<Response>>;
+};
+
+/** `lines` go into the history. If `isEmpty` is true, nothing is stored. */
+export type ChangeText<Response> = { response: Response; lines: readonly string[]; isEmpty: boolean };
+
+/** `force` also overrides the rules' refusals. */
+type ChangeOptions = Consent & { dryRun?: boolean | undefined };
+
 /**
- * The only writer of nodes, groups, HTTP services and the site's files. A use case makes a change in these steps:
- *
- *     exclusive( plan, with withFreeAddresses → validate → commit )
+ * The only writer of nodes, groups, HTTP services and the site's files. A use case passes `change` a function that plans, and `change`
+ * runs the rules and stores the result.
  *
  * Changes run one at a time, so two requests cannot take the same address. A change is on disk before the directory,
  * which is the index in memory, shows it.
  */
 export class Inventory {
-  readonly isUp: InventoryDeps["isUp"];
-  readonly results: InventoryDeps["results"];
+  readonly isUp: InventoryView["isUp"];
   readonly #deps: InventoryDeps;
   readonly #listeners: (() => void)[] = [];
   readonly #serially = pLimit(1);
   #changeNumber = 0;
   /** The address probes of the current change. `exclusive` replaces them, so that no change uses the results of an earlier one. */
   #probes = new AddressProbes(undefined);
+  /** A reviewed plan keeps its notes until another change is stored. */
+  #reviews = new WeakMap<Change, Review>();
+  /** These reviews have read the head's state during the current task of `exclusive`. */
+  #currentReviews = new WeakSet<Review>();
 
   constructor(deps: InventoryDeps) {
     this.#deps = deps;
-    this.isUp = deps.isUp;
-    this.results = deps.results;
+    this.isUp = deps.view().isUp;
   }
 
   /** The number of the newest change in the history. */
@@ -167,165 +161,71 @@ export class Inventory {
     const found = inventoryErrors({ groups, nodes, site, lineage });
     const refused = [...sizeErrors({ groups, nodes }), ...storedTextErrors(view())];
     const rendered = nodes.filter((node) => usesHeadFiles(effectiveSettings(node, directory)));
-    return [
-      ...addresses.flat(),
-      ...found,
-      ...refused,
-      ...(await this.#deps.renderErrors(rendered, directory)),
-      ...((await this.#deps.storedFileErrors?.()) ?? []),
-    ];
+    return [...addresses.flat(), ...found, ...refused, ...(await this.#deps.storedFileErrors(rendered))];
   }
 
-  /** Runs a task after all earlier ones have finished. */
+  /**
+   * Plans a change, runs the rules, and stores the change unless it is empty or a dry run. `number` is its number in the history,
+   * if it was stored. @throws AppError if a rule refuses it
+   */
+  async change<Response extends { warnings?: readonly string[] }>(
+    planner: (view: InventoryView) => Plan<Response> | Promise<Plan<Response>>,
+    options: ChangeOptions,
+    author: Author,
+  ): Promise<{ response: Response; number?: number }> {
+    const { response, stored } = await this.exclusive(async (view) => {
+      const plan = await planner(view);
+      const verdict = await this.review(plan).verdict();
+      refuseUnaccepted(verdict, options);
+      const { response, lines, isEmpty } = await plan.describe(verdict);
+      if (options.dryRun === true || isEmpty) return { response };
+      await this.#commit(plan.change, lines, author);
+      return { response, stored: { change: plan.change, number: this.#changeNumber } };
+    });
+    if (stored === undefined) return { response };
+    const later = (await this.#deps.afterCommit?.(stored.change)) ?? [];
+    const warnings = [...(response.warnings ?? []), ...later];
+    return { response: later.length === 0 ? response : { ...response, warnings }, number: stored.number };
+  }
+
+  /** Returns the rules' review of a change, for a plan that is only shown or tried. Call it inside `exclusive`, or in a planner. */
+  review(draft: Draft): Review {
+    const review = this.#reviews.getOrInsertComputed(
+      draft.change,
+      () => new Review(draft, this.#viewWithProbes(), this.#deps.rules),
+    );
+    if (!this.#currentReviews.has(review)) review.forgetState();
+    this.#currentReviews.add(review);
+    return review;
+  }
+
+  /** Runs a task after all earlier ones have finished. The inventory does not change meanwhile. */
   exclusive<T>(task: (view: InventoryView) => Promise<T>): Promise<T> {
     return this.#serially(() => {
       this.#probes = new AddressProbes(this.#deps.probeAddresses);
+      this.#currentReviews = new WeakSet();
       return task(this.#viewWithProbes());
     });
   }
 
   #viewWithProbes(): InventoryView {
-    return Object.assign(this.#deps.view(), { responderAt: this.#probes.responderAt });
-  }
-
-  /** Runs `plan`, probes the addresses that it has chosen, and repeats it if a device replies at one. Call it inside `exclusive`. */
-  withFreeAddresses<Plan>(
-    plan: () => Promise<Plan>,
-    chosenAddresses: (result: Plan) => readonly Ipv4[],
-  ): Promise<Plan> {
-    return this.#probes.planAroundDevices(this.#deps.view(), plan, chosenAddresses);
-  }
-
-  /** Runs the checks of a planned change that need rendering, images or the network. Returns the warnings. @throws AppError */
-  async validate(change: Partial<Change>): Promise<string[]> {
-    await pollSockets();
-    await this.checkTemplates(change);
-    const warnings = await this.#checkFit(change);
-    await this.checkServers(change);
-    return warnings;
-  }
-
-  /**
-   * Renders the administrator's templates for every node that a change affects, so that an error is found now and not during a boot.
-   * @throws AppError("invalid") with file, line and variable
-   */
-  async checkTemplates(change: Partial<Change>): Promise<void> {
-    const { directory } = this.#deps;
-    const nodes = changedNodes(change);
-    const groups = (change.savedGroups ?? []).map(({ after }) => after);
-    const needsRendering = [directory.groups(), groups, nodes, directory.nodes()].some((owners) =>
-      owners.some(({ settings }) => usesHeadFiles(settings)),
-    );
-    if (!needsRendering) return;
-
-    const proposed = this.proposed(change);
-    const changedIds = new Set(nodes.map(({ id }) => id));
-    const changedGroups = new Set(groups.map(({ name }) => name));
-    const isChanged = (node: ClusterNode): boolean =>
-      changedIds.has(node.id) ||
-      proposed.lineage(node.groups).some(({ group }) => changedGroups.has(group.name));
-    const affected = proposed
-      .nodes()
-      .filter((node) => isChanged(node) && usesHeadFiles(effectiveSettings(node, proposed)));
-    const errors = await this.newTemplateErrors(affected, proposed);
-    if (errors.length > 0)
-      throw new AppError("invalid", rejection.templates, { errors, reason: { code: "template-errors" } });
-  }
-
-  /** Returns the template errors that the changed nodes, and those that depend on the change, would have and do not have now. */
-  readonly newTemplateErrors = async (
-    changed: readonly ClusterNode[],
-    proposed: Directory,
-  ): Promise<readonly ValidationError[]> => {
-    const { directory, renderErrors, dependentNodes } = this.#deps;
-    const others = changed.length < proposed.nodes().length ? dependentNodes?.(directory, proposed) : [];
-    const nodes = [...new Set([...changed, ...(others ?? [])])];
-    const errors = await renderErrors(nodes, proposed);
-    if (errors.length === 0) return errors;
-    const stored = nodes.flatMap(({ id }) => directory.byId(id) ?? []);
-    const existing = new Set((await renderErrors(stored, directory)).map(errorKey));
-    return errors.filter((error) => !existing.has(errorKey(error)));
-  };
-
-  /** Returns the warnings of `fitErrors`. @throws AppError("invalid") with its errors */
-  async #checkFit(change: Partial<Change>): Promise<string[]> {
-    const warnings: string[] = [];
-    const errors = await this.fitErrors(change, (message) => warnings.push(message));
-    if (errors.length === 0) return warnings;
-    throw new AppError("invalid", fitRejection(errors), {
-      errors: limitErrors(errors, similarityKey),
-      reason: { code: "invalid-values" },
+    return Object.assign(this.#deps.view(), {
+      probe: (ips: readonly Ipv4[]) => this.#probes.probe(ips),
+      responderAt: (ip: Ipv4) => this.#probes.responderAt(ip),
     });
   }
 
-  /**
-   * Returns the errors of nodes whose root file or partitions would be too large for their hardware, or whose files could not be
-   * installed over their image. It also probes the new addresses for `hazards`.
-   */
-  async fitErrors(change: Partial<Change>, warn: Warn = () => {}): Promise<readonly ValidationError[]> {
-    const { directory } = this.#deps;
-    for (const warning of heldAddresses(change, this.#deps.view())) warn(warning);
-    await this.#probes.probe(readdressed(change).map(({ ip }) => ip));
-    const proposed = withGroupsAndSiteFiles(directory, change);
-    const affected = [...changedNodes(change), ...inheritingNodes(change, directory, proposed)];
-    await pollSockets();
-    const spaceErrors = await this.#spaceErrors(affected, proposed);
-    const fileErrors = await this.#fileErrors(change, affected, proposed, warn);
-    return [...spaceErrors, ...fileErrors];
+  /** Runs `plan`, probes the addresses that it has chosen, and repeats it if a device replies at one. Call it in a planner. */
+  withFreeAddresses<Result>(
+    plan: () => Promise<Result>,
+    chosenAddresses: (result: Result) => readonly Ipv4[],
+  ): Promise<Result> {
+    return this.#probes.planAroundDevices(this.#deps.view(), plan, chosenAddresses);
   }
 
-  /** Returns the effects of a validated change that its request must accept. Call it inside `exclusive`. */
-  hazards(change: Change): Hazard[] {
-    const view = this.#viewWithProbes();
-    return [...movedBmcs(change, view), ...addressesInUse(change, view)];
-  }
-
-  async #spaceErrors(
-    affected: readonly ClusterNode[],
-    proposed: Directory,
-  ): Promise<readonly ValidationError[]> {
-    const nodes = affected.filter((node) => needsSpace(effectiveSettings(node, proposed)));
-    if (nodes.length === 0) return [];
-    return (await this.#deps.fitErrors?.(nodes, proposed)) ?? [];
-  }
-
-  async #fileErrors(
-    change: Partial<Change>,
-    affected: readonly ClusterNode[],
-    proposed: Directory,
-    warn: Warn,
-  ): Promise<readonly ValidationError[]> {
-    const nodes = affected.filter((node) => effectiveSettings(node, proposed).files !== undefined);
-    const fileSets = new Set(nodes.map((node) => effectiveSettings(node, proposed).files));
-    const hasTemplates = [...fileSets].some((files = {}) => usesHeadFiles({ files }));
-    // A template can read the other nodes too, so it needs the whole proposed inventory.
-    const directory = hasTemplates ? this.proposed(change) : proposed;
-    return (await this.#deps.fileErrors?.(nodes, directory, warn)) ?? [];
-  }
-
-  /** @throws AppError("conflict") if a server of the head could not run after the change */
-  async checkServers(change: Partial<Change>): Promise<void> {
-    await this.#deps.checkServers?.(() => this.proposed(change));
-  }
-
-  /** Returns the nodes and groups as they would be after a change. */
-  proposed(partial: Partial<Change>): Directory {
-    const { directory } = this.#deps;
-    const { removed, savedGroups, removedGroups } = { ...noChange, ...partial };
-    const nodes = changedNodes(partial);
-    const ids = new Set([...nodes, ...removed].map(({ id }) => id));
-    const proposed = new LiveDirectory();
-    proposed.applySiteFiles(updatedSiteFiles(directory.siteFiles(), partial.siteFiles ?? []));
-    proposed.applyGroups([...directory.groups(), ...savedGroups.map(({ after }) => after)]);
-    for (const { name } of removedGroups) proposed.applyGroups([], name);
-    proposed.apply([...directory.nodes().filter(({ id }) => !ids.has(id)), ...nodes]);
-    return proposed;
-  }
-
-  /** Stores a validated change and its history record in one transaction, then updates the directory. Call it inside `exclusive`. */
-  async commit(partial: Partial<Change>, lines: readonly string[], author: Author): Promise<void> {
+  /** Stores a change and its history record in one transaction, then updates the directory. */
+  async #commit(change: Change, lines: readonly string[], author: Author): Promise<void> {
     const { store, removedMachines, records } = this.#deps;
-    const change: Change = { ...noChange, ...partial };
     const number = this.#changeNumber + 1;
     const stored = storeFields(change);
 
@@ -343,6 +243,7 @@ export class Inventory {
       restored: await removedMachines.writesOfReturns(returns),
     });
     this.#changeNumber = number;
+    this.#reviews = new WeakMap();
 
     const { directory } = this.#deps;
     directory.apply([...change.updated.map(({ after }) => after), ...added], stored.removedIds);
@@ -420,27 +321,4 @@ function storeFields(change: Change): StoreFields {
     removedServices: change.removedServices.map(({ name }) => name),
     siteFiles: change.siteFiles,
   };
-}
-
-/** Returns true if a node copies its root file to RAM or a disk, or has a partition of a fixed size. */
-function needsSpace({ root, filesystems = {} }: EffectiveSettings): boolean {
-  return (
-    root === "ram" || root === "disk" || Object.values(filesystems).some(({ size }) => size !== undefined)
-  );
-}
-
-/** Returns the message that introduces the errors of `fitErrors`. A path has the form `node NAME settings FIELD …`. */
-function fitRejection(errors: readonly ValidationError[]): string {
-  if (errors.every(({ path }) => path.at(-1) === "root")) return rejection.roots;
-  return errors.some(({ path }) => path[3] === "files") ? rejection.files : rejection.partitions;
-}
-
-function errorKey({ path, message }: ValidationError): string {
-  return JSON.stringify([path, message]);
-}
-
-/** Returns true if only rendering shows whether the settings are valid, because they have a template, a link or a time zone. */
-function usesHeadFiles(settings: Settings | undefined): boolean {
-  if (settings?.timezone !== undefined) return true;
-  return Object.values(settings?.files ?? {}).some((file) => (file?.template ?? file?.link) !== undefined);
 }

@@ -1,4 +1,4 @@
-import { AppError } from "../../base/lib/errors.ts";
+import { AppError, type ValidationError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import type { Mac } from "../../base/lib/mac.ts";
@@ -13,7 +13,7 @@ import type { ClusterNode } from "../model/node.ts";
 import type { NewNode } from "../store/node-store.ts";
 import type { InventoryView } from "./change.ts";
 import { withCountedAddresses } from "./counted-addresses.ts";
-import { commonEditor, type CommonValues, validateEdit, validateGroupNames } from "./edit.ts";
+import { commonEditor, type CommonValues, validateGroupNames } from "./edit.ts";
 import { freeIps, addressesInSettings } from "./free-addresses.ts";
 import { machineIdChooser } from "./identities.ts";
 import { checkDiskSerials, copyOf, withOwnMacs } from "./like-node.ts";
@@ -25,8 +25,11 @@ import { addressError } from "./validate/change.ts";
 import { below, ErrorList, type Report } from "./validate/report.ts";
 import { secretMarker } from "./file-access.ts";
 
-/** Returns the nodes that a request would add, and stores nothing. @throws AppError("invalid") with all errors */
-export async function planNewNodes(request: AddNodesRequest, view: InventoryView): Promise<NewNode[]> {
+/** Returns the nodes that a request would add, with its errors. @throws AppError("invalid") if the nodes cannot be computed */
+export async function planNewNodes(
+  request: AddNodesRequest,
+  view: InventoryView,
+): Promise<{ added: NewNode[]; errors: ValidationError[] }> {
   const errors = new ErrorList();
   const { report } = errors;
 
@@ -68,9 +71,8 @@ export async function planNewNodes(request: AddNodesRequest, view: InventoryView
     return withOwnMacs(complete === node ? node : mark(complete), original);
   });
 
-  if (ips !== undefined) validateEdit({ added }, request, view, errors);
-  errors.throwIfAny(rejection.addNodes(request.range));
-  return added;
+  if (ips === undefined) errors.throwIfAny(rejection.addNodes(request.range));
+  return { added, errors: errors.list() };
 }
 
 /** Returns the names of the new nodes. @throws AppError("invalid") if the range is malformed or too large */

@@ -5,6 +5,7 @@ import type { ClusterNode, Group } from "../model/node.ts";
 import { withValuesOf } from "../model/settings/placeholders.ts";
 import { nodeFile } from "../model/settings/schema.ts";
 import type { Settings } from "../model/settings/settings.ts";
+import type { Change } from "./change.ts";
 import type { Report } from "./validate/report.ts";
 import type { Lineage } from "../model/lineage.ts";
 import { namesText } from "../model/names-text.ts";
@@ -71,7 +72,11 @@ export function asksForOwnContent(lineage: Lineage, path: string): boolean {
 }
 
 /** Returns a warning for each file that a group no longer leaves to its nodes, because their own contents still take precedence. */
-export function keptContentWarnings(before: Group | undefined, after: Group, directory: Directory): string[] {
+export function keptContentWarnings({ savedGroups }: Change, proposed: Directory): string[] {
+  return savedGroups.flatMap(({ before, after }) => keptContents(before, after, proposed));
+}
+
+function keptContents(before: Group | undefined, after: Group, directory: Directory): string[] {
   return Object.entries(before?.settings?.files ?? {}).flatMap(([path, file]) => {
     const now = after.settings?.files?.[path];
     if (decidesContent(file) || (now !== undefined && !decidesContent(now))) return [];

@@ -2,7 +2,6 @@ import { createHash } from "node:crypto";
 import { mapInSlices } from "../../base/lib/slices.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { option } from "../dhcp-options/option-table.ts";
-import { namesText } from "../model/names-text.ts";
 import type { PlanResponse, PlannedChange } from "../model/responses/changes.ts";
 import type { Directory } from "../model/directory.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
@@ -49,7 +48,7 @@ export async function planResponse(
     nodes: nodes.map((node) => markChosen(node, target)).toSorted(byName),
     ...(services && { services: services.toSorted(byName) }),
     ...(await effectsOf(target, directory, isUp, target.directory)),
-    ...runningNodesOf(target, directory, isUp),
+    ...runningNodesOf(target, { stored: directory, proposed: target.directory }, isUp),
     applied: false,
   };
 }
@@ -79,8 +78,8 @@ export function differencesOf(
 
 /** Returns the nodes that are up and that a change may affect only with `force`. */
 export function runningNodesOf(
-  { removed, updated, directory: proposed }: Target,
-  stored: Directory,
+  { removed, updated }: Change,
+  { stored, proposed }: { stored: Directory; proposed: Directory },
   isUp: (node: ClusterNode) => boolean,
 ): Pick<PlanResponse, "protected" | "reassigned"> {
   const running = (nodes: readonly ClusterNode[]): string[] => nodes.filter(isUp).map(({ name }) => name);
@@ -171,19 +170,6 @@ function bootValues(node: ClusterNode, directory: Directory): Values {
   return new Map(values);
 }
 
-/** Nodes that a target touches: those whose files have to be rendered to know that they can be. */
-export function touchedNodes(
-  { added, updated, directory }: Target,
-  { reboots }: PlanResponse,
-): ClusterNode[] {
-  const names = new Set([
-    ...added.map(({ name }) => name),
-    ...updated.map(({ after }) => after.name),
-    ...reboots.map(({ node }) => node),
-  ]);
-  return directory.nodes().filter((node) => names.has(node.name));
-}
-
 /** Removes the changes that live updates apply from the reasons to reboot. */
 export function withLiveUpdates<Answer extends Pick<PlanResponse, "reboots">>(answer: Answer): Answer {
   const reboots = answer.reboots.flatMap((reboot) => {
@@ -204,24 +190,10 @@ export function isEmptyPlan({ groups, nodes, services, siteFiles }: PlanResponse
   return groups.length === 0 && nodes.length === 0 && services === undefined && siteFiles === undefined;
 }
 
-/** @throws AppError("conflict") if the plan differs from the reviewed one, or would remove or reassign nodes that are up */
-export function checkPlan(
-  answer: PlanResponse,
-  { plan, force, dryRun }: { plan?: string; force?: boolean; dryRun?: boolean },
-): void {
-  if (plan !== undefined && plan !== answer.hash) {
-    throw new AppError("conflict", `the inventory or the file has changed since plan ${plan} was created`, {
-      hint: "create a new plan, review it and apply that one",
-    });
-  }
-  if (force === true || dryRun === true) return;
-  const refuse = (what: string, names: readonly string[] = []): void => {
-    if (names.length === 0) return;
-    throw new AppError("conflict", `this change would ${what} nodes that are up: ${namesText(names)}`, {
-      hint: "shut them down first, or force the change",
-      reason: { code: "node-is-up" },
-    });
-  };
-  refuse("remove", answer.protected);
-  refuse("exchange the machines of", answer.reassigned);
+/** @throws AppError("conflict") if the plan differs from the reviewed one */
+export function checkPlan({ hash }: PlanResponse, reviewed: string | undefined): void {
+  if (reviewed === undefined || reviewed === hash) return;
+  throw new AppError("conflict", `the inventory or the file has changed since plan ${reviewed} was created`, {
+    hint: "create a new plan, review it and apply that one",
+  });
 }

@@ -1,17 +1,13 @@
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import type { Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
-import type { HttpService } from "../model/http-service.ts";
 import { existingNodesOfRange } from "../model/node-lookup.ts";
 import type { Change } from "./change.ts";
 import { diffService, isEmptyDiff } from "./diff.ts";
 import { below, type Report } from "./validate/report.ts";
 import { readService, validateBackends, validateListen } from "./validate/services.ts";
 
-export type ServiceChange = Pick<Change, "savedServices" | "removedServices"> & {
-  /** The services whose ports and certificates must still be checked on the head. */
-  checkedServices: readonly HttpService[];
-};
+export type ServiceChange = Required<Pick<Change, "savedServices" | "removedServices" | "checkedServices">>;
 
 /**
  * Computes and validates the change to the services. `proposed` has the resulting nodes and groups. Error paths start with `service` and

@@ -15,10 +15,7 @@ import { describeNode, mergeGroup, mergeNode } from "./merge.ts";
 import type { NewNode } from "../store/node-store.ts";
 import { diffGroup, diffNode, isEmptyDiff } from "./diff.ts";
 import { planServices, type ServiceChange } from "./service-change.ts";
-import { validateChange } from "./validate/change.ts";
 import { below, ErrorList, type Report } from "./validate/report.ts";
-import { parseReference } from "../model/image-reference.ts";
-import { definedImages } from "../model/site-files.ts";
 import { siteFileUpdates } from "./site-file-change.ts";
 import { secretMarker } from "./file-access.ts";
 
@@ -36,7 +33,7 @@ export type Target = Change &
 /** A desired node and the stored node that it matches. `before` is undefined for a new node. */
 type Match = { desired: DescribedNode; before: ClusterNode | undefined };
 
-/** Computes and validates the change that leads to a desired state. Does not modify the inventory. */
+/** Computes the change that leads to a desired state. `errors` are those that only the description shows. */
 export async function planTarget(
   described: Description,
   view: InventoryView,
@@ -86,22 +83,10 @@ export async function planTarget(
   const target = targetOf({ groups, nodes, matches, secret, chosenAddresses, view });
   target.directory.applySiteFiles(siteFiles);
   target.siteFiles = siteFileUpdates(directory.siteFiles(), siteFiles);
-  // An image can be built only after its definition has been applied.
-  const defined = new Set(definedImages(siteFiles));
-  const hasImage = (reference: string): boolean => {
-    const { name = "", version } = parseReference(reference) ?? {};
-    return (version === undefined && defined.has(name)) || view.hasImage(reference);
-  };
   await pollSockets();
-  const found = validateChange(
-    { ...target, suspects: described.suspects },
-    { ...view, hasImage },
-    target.directory,
-    described.isFormer,
-  );
   for (const { desired, before } of matches) checkIdentity(desired, before, errors.report);
   const services = planServices(described, { stored: directory, proposed: target.directory }, errors.report);
-  return { target: { ...target, ...services }, errors: [...errors.list(), ...found] };
+  return { target: { ...target, ...services, suspects: described.suspects }, errors: errors.list() };
 }
 
 type Entries = { groups: readonly Group[]; matches: readonly Match[] };

@@ -4,7 +4,8 @@ import { pathText } from "./settings/path.ts";
 
 /** Machine-readable causes of inventory errors, so that clients can handle them or write their own message. Part of the REST API. */
 export type InventoryReason =
-  | { code: "invalid-values" | "template-errors" | "nothing-to-set" | "node-is-up" | "rename-effects" }
+  | { code: "invalid-values" | "template-errors" | "nothing-to-set" | "node-is-up" }
+  | { code: "rename-effects" | "taken-directory" }
   /** `value` includes its kind, as in `MAC 52:54:00:00:00:01`. */
   | { code: "already-used"; value: string; owner: string }
   | { code: "listed-twice"; value: string }

@@ -256,6 +256,24 @@ export class HistoryStore {
     return { nodes, groups, services, siteFiles, learned };
   }
 
+  /** Yields the former states of all changed and removed nodes, newest first. Of their settings, they have only the mounts. */
+  async *formerNodes(): AsyncGenerator<FormerNode> {
+    const rows = await this.#database.db
+      .selectFrom("history")
+      .select("before")
+      .orderBy("number", "desc")
+      .execute();
+    const pause = pacer();
+    for (const row of rows) {
+      for (const [, packed] of this.#parse(row.before).nodes) {
+        if (!packed) continue;
+        const { settings: { mounts } = {}, ...node } = packed;
+        yield mounts === undefined ? node : { ...node, settings: { mounts } };
+      }
+      await pause();
+    }
+  }
+
   /** Returns the private files, and the paths of the private site files, that the changes after `number` have replaced or removed. */
   async secretsAfter(number: number): Promise<{ owners: Pick<Group, "settings">[]; sitePaths: Set<string> }> {
     const marks = [...privacyMarks, '"private":true'];

@@ -23,7 +23,7 @@ import { GroupUseCases } from "../../../server/admin/use-cases/groups.ts";
 import { NodeUseCases } from "../../../server/admin/use-cases/nodes.ts";
 import type { UseCases } from "../../../server/admin/use-cases/use-cases.ts";
 import { type Author, type HistoryLimits, HistoryStore } from "../../../server/state/store/history-store.ts";
-import { Inventory, type InventoryDeps } from "../../../server/state/inventory/inventory.ts";
+import { Inventory } from "../../../server/state/inventory/inventory.ts";
 import { type Database, openDatabase } from "../../../server/state/store/database.ts";
 import { LiveDirectory } from "../../../server/state/inventory/live-directory.ts";
 import type { Site } from "../../../server/state/inventory/change.ts";
@@ -31,6 +31,8 @@ import { NodeTables } from "../../../server/state/store/node-tables.ts";
 import { RemovedMachines } from "../../../server/state/store/removed-machines.ts";
 import { NodeStore } from "../../../server/state/store/node-store.ts";
 import type { DiscoveredMachine, SshHostKey } from "../../../server/state/model/node.ts";
+import type { TrialRenderings } from "../../../server/nodes/overlay/trial-renderings.ts";
+import { changeRules } from "../../../server/admin/change-rules/rules.ts";
 import { SitePlanner } from "../../../server/admin/site-plan/site-planner.ts";
 
 export const testSite: Site = {
@@ -81,7 +83,7 @@ export async function openInventory(
     site?: Site;
     makeSshHostKey?: () => SshHostKey;
     historyLimits?: HistoryLimits;
-    renderErrors?: InventoryDeps["renderErrors"];
+    renderErrors?: TrialRenderings["errors"];
   } = {},
 ): Promise<{
   inventory: TestInventory;
@@ -97,15 +99,22 @@ export async function openInventory(
   const history = new HistoryStore(database, options.historyLimits);
   const nodeTables = new NodeTables(database);
   const removedMachines = new RemovedMachines(database, nodeTables);
+  const errors = options.renderErrors ?? (async () => []);
+  const nodeFiles = {
+    trials: { errors, dependentNodes: () => [] },
+    siteFilesAt: () => [],
+    changedBy: async () => [],
+  };
   const inventory = new Inventory({
     store: new NodeStore(database),
     removedMachines,
     directory,
     history,
-    renderErrors: options.renderErrors ?? (async () => []),
-    isUp: (node) => options.up?.includes(node.name) === true,
+    rules: changeRules({ nodeFiles, history }),
+    storedFileErrors: (nodes) => errors(nodes, directory),
     view: () => ({
       directory,
+      isUp: (node) => options.up?.includes(node.name) === true,
       site: options.site ?? testSite,
       hasImage: (reference) => (options.images ?? ["debian-13"]).includes(reference),
       discovered: options.discovered ?? [],
@@ -125,7 +134,7 @@ export async function openInventory(
   }
   const useCases = {
     nodes: new NodeUseCases({ inventory }),
-    groups: new GroupUseCases({ inventory, hooks: [] }),
+    groups: new GroupUseCases({ inventory }),
     cluster: new ClusterUseCases({
       inventory,
       history,
@@ -135,7 +144,6 @@ export async function openInventory(
         config: { file: `${stateDirectory}/provision.yaml` },
         hooks: [],
       }),
-      hooks: [],
     }),
   };
   const commands = { ...inventoryCommands(useCases), describe: () => inventory.describe() };

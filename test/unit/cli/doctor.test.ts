@@ -61,7 +61,14 @@ describe("provision doctor", { concurrency: 2 }, () => {
       ["set-group", "compute", sshd, "TrustedUserCAKeys /etc/ssh/users.pub", undefined],
       ["set-group", "compute", sshd, "X11Forwarding no", "warn"],
     ]) {
-      await head.run(command, name, "--setting", `${file}.content=${content}`);
+      await head.run(
+        command,
+        name,
+        "--setting",
+        `${file}.content=${content}`,
+        "--setting",
+        `${file}.replacesGenerated=true`,
+      );
       assert.equal((await check())?.state, state, content);
       await head.run(command, name, "--unset", "files");
     }

@@ -7,6 +7,7 @@ import type { ChangeResult } from "../../../server/state/model/responses/changes
 import type { GroupResponse, NodeResponse } from "../../../server/state/model/responses/nodes.ts";
 import { effectiveSettings } from "../../../server/state/model/settings/effective.ts";
 import { offlineHead } from "../../support/head/offline-head.ts";
+import { storeFormer } from "../../support/inventory/unchecked-files.ts";
 
 /** Returns a head with n1 and n2 in the group compute, whose commands are given as lines. */
 async function rack(t: TestContext) {
@@ -65,7 +66,7 @@ test("the content of files in the history lines of an earlier release stays hidd
   const { head } = await rack(t);
   await head.withCore(async (core) => {
     const line = "n1: settings.files./etc/motd.content none -> hunter2";
-    await core.inventory.commit({}, [line], { user: "ada", command: "apply" });
+    await storeFormer(core.inventory, {}, [line], { user: "ada", command: "apply" });
     const [entry] = await core.useCases.cluster.history(1);
     assert.deepEqual(historyWithoutFileContents(entry ?? assert.fail()).lines, [
       "n1: settings.files./etc/motd.content (secret)",
@@ -141,7 +142,7 @@ test("a group is renamed in its nodes, its children and its services, and the ro
   await run("add-group compute-2 --group compute");
   await head.withCore(async ({ inventory }) => {
     const after = { name: "web", nodes: "@compute,!@compute-2", port: 80, listen: "127.0.0.1:48213" };
-    await inventory.commit({ savedServices: [{ before: undefined, after }] }, [], {
+    await storeFormer(inventory, { savedServices: [{ before: undefined, after }] }, [], {
       user: "ada",
       command: "test",
     });

@@ -7,6 +7,7 @@ import { temporaryDirectory } from "../../support/general/temporary.ts";
 import { serveHead } from "../../support/head/served-head.ts";
 import { healthScene } from "../../support/nodes/health-scene.ts";
 import { slurmOf } from "../../support/slurm/slurm-parts.ts";
+import { storeFormer } from "../../support/inventory/unchecked-files.ts";
 
 const gres = '{{#if (contains node.allGroups "gpu")}}gres=gpu{{else}}gres=none{{/if}}\n';
 const peers = "{{#each nodes}}{{name}}.cluster {{hostKey}}\n{{/each}}";
@@ -161,10 +162,15 @@ test("a change lists the nodes that join or leave a service", async (t) => {
   const service = (name, nodes) => ({
     after: { name, nodes, listen: `10.9.0.1:80${name.length}`, port: 80 },
   });
-  await core.inventory.commit({ savedServices: [service("web", "n[1-2]"), service("ml", "@gpu")] }, [], {
-    user: "",
-    command: "",
-  });
+  await storeFormer(
+    core.inventory,
+    { savedServices: [service("web", "n[1-2]"), service("ml", "@gpu")] },
+    [],
+    {
+      user: "",
+      command: "",
+    },
+  );
   assert.deepEqual(await members("set-node", "n3", "--add-group", "gpu"), [
     "service ml gains n3 (3 nodes afterwards)",
   ]);

@@ -272,13 +272,14 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
     subject: "group",
     title: (values) => `Rename group ${values("group")}`,
     fields: [{ name: "newName", label: "New name", isRequired: true }],
+    options: [{ name: "force", label: "Also if that changes more than the name on nodes that are up" }],
     moves: (values) => ({
       from: pathWith("/nodes", { group: values("group") }),
       to: pathWith("/nodes", { group: values("newName") }),
     }),
     run: (values, { useCases, author, dryRun }) =>
       useCases.groups.rename(
-        { name: values("group"), newName: values("newName"), force: true, dryRun },
+        { name: values("group"), newName: values("newName"), force: values("force") !== "", dryRun },
         author,
       ),
   },

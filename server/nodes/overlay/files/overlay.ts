@@ -7,6 +7,7 @@ import type { Rope } from "../../../base/lib/rope.ts";
 import type { Templates } from "../../../base/template/engine.ts";
 import { bondFiles } from "./bonds.ts";
 import { ClusterFiles } from "./cluster-files.ts";
+import { rows } from "./generated-files.ts";
 import { type CpioEntry, newcArchive } from "../../../base/lib/cpio.ts";
 import { headServerFiles } from "./head-servers.ts";
 import { jobFileProtection } from "./job-files.ts";
@@ -28,41 +29,9 @@ import { runtimeDirectoryFiles } from "./runtime-directories.ts";
 import { shutdownFiles } from "./shutdown.ts";
 import { sshdFiles, withSshdReload } from "./sshd.ts";
 import { withImageRanges } from "./subordinate-ids.ts";
-import { type NodeView, nodeView, type OverlayInput } from "./view.ts";
+import { nodeView, type OverlayInput } from "./view.ts";
 import { watchdogFiles } from "./watchdog.ts";
 import { withHostNames } from "./host-names.ts";
-
-type Row = {
-  path: string;
-  /** `templates/node/<template>.hbs`. */
-  template: string;
-  /** Default 0644; 0600 where secret. */
-  mode?: number;
-  secret?: true;
-  /** The same for every node (ClusterFiles): its template sees `head`, `domain` and `nodes` alone. */
-  common?: true;
-  /** Absent: every node has it. */
-  when?: (view: NodeView, input: OverlayInput) => boolean;
-} & Pick<OverlayFile, "live">;
-
-const forUsers = {
-  live: true,
-  when: (_view: NodeView, input: OverlayInput) => input.accounts === true,
-} as const;
-
-/** The rendered files. The keys and the agent are not rendered: they are what they are. */
-const rows: readonly Row[] = [
-  { path: "/etc/hostname", template: "hostname" },
-  { path: "/etc/hosts", template: "hosts", common: true, live: true },
-  { path: "/etc/machine-id", template: "machine-id", mode: 0o444 },
-  { path: "/etc/fstab", template: "fstab" },
-  { path: "/etc/resolv.conf", template: "resolv.conf", live: true, when: ({ dns }) => dns.length > 0 },
-  { path: knownHostsFile, template: "ssh_known_hosts", common: true, live: true },
-  { path: "/etc/ssh/ssh_config.d/provision-users.conf", template: "ssh-users.conf", ...forUsers },
-  { path: "/etc/ssh/shosts.equiv", template: "shosts.equiv", common: true, ...forUsers },
-  { path: "/root/.ssh/authorized_keys", template: "authorized_keys", mode: 0o600, live: true },
-  { path: "/etc/provision/agent.json", template: "agent.json", secret: true },
-];
 
 /** The directory of the archive whose contents the initrd copies onto the root. */
 const rootInArchive = "/provision/root";

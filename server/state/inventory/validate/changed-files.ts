@@ -33,23 +33,18 @@ type ChangedFile = {
 
 type Finding = ChangedFile & { message: string };
 
-const accountsWay = "add users on the head, and system accounts in the image";
-
-/** The nodes need the content that the head or the image gives these files. Each has the right way to add to it. */
-const generatedFiles: ReadonlyMap<string, string> = new Map([
-  ["/etc/hosts", "add a name with the setting hosts.NAME=ADDRESS"],
-  ...["passwd", "group", "shadow", "gshadow"].map((name) => [`/etc/${name}`, accountsWay] as const),
-]);
-
-/** Reports the files that a change would open to all users of a node, and those that would replace a generated file by mistake. */
+/** Reports the files that a change would open to all users of a node. */
 export function checkChangedFiles(
   stored: Directory,
   proposed: FileInventory,
   suspects: readonly Suspect[],
   report: Report,
 ): void {
-  const changed = changedFiles(stored, proposed);
-  const findings = [...widened(changed, stored, proposed, suspects), ...replaced(changed, stored, proposed)];
+  reportFindings(widened(changedFiles(stored, proposed), stored, proposed, suspects), proposed, report);
+}
+
+/** Reports each finding once, at the node or group that supplies the file. */
+export function reportFindings(findings: readonly Finding[], proposed: FileInventory, report: Report): void {
   const reported = new Set<string>();
   for (const { holders, path, message } of findings) {
     const key = `${path}\0${message}`;
@@ -62,7 +57,7 @@ export function checkChangedFiles(
 }
 
 /** An error belongs to the level that supplies the content, and not to each node that inherits it. */
-function sourceOwner(holder: Holder, path: string, { lineage }: FileInventory): Owner {
+export function sourceOwner(holder: Holder, path: string, { lineage }: FileInventory): Owner {
   const hasSource = ({ settings }: Pick<Group, "settings">): boolean => {
     const { content, template, link } = settings?.files?.[path] ?? {};
     return (content ?? template ?? link) !== undefined;
@@ -81,7 +76,7 @@ export function publishedFiles(
   return widened(changedFiles(stored, proposed), stored, proposed, []);
 }
 
-function changedFiles(stored: Directory, proposed: FileInventory): ChangedFile[] {
+export function changedFiles(stored: Directory, proposed: FileInventory): ChangedFile[] {
   const formerFiles = ({ kind, name, id }: Holder): Files =>
     filesOf(kind === "group" ? stored.group(name) && memberOf(name) : stored.byId(id ?? -1), stored);
   const changed: ChangedFile[] = [];
@@ -164,24 +159,4 @@ function secretOriginals(stored: Directory, proposed: FileInventory): (file: Nod
   contents.delete(undefined);
   templates.delete(undefined);
   return ({ content = "", template }) => templates.get(template) ?? contents.get(copyKeyOf(content));
-}
-
-function replaced(changed: readonly ChangedFile[], stored: Directory, proposed: FileInventory): Finding[] {
-  const isUnconfirmed = (_path: string, file: NodeFile): boolean => file.replacesGenerated !== true;
-  const isStored = storedFiles(stored, isUnconfirmed);
-  return changed.flatMap((each) => {
-    const { holders, path, file, key, old } = each;
-    const way = generatedFiles.get(path);
-    if (way === undefined || !isUnconfirmed(path, file)) return [];
-    if ((old !== undefined && isUnconfirmed(path, old)) || isStored(path, key)) return [];
-    // A node may join a group in the same change that adds its line to the group's stored file.
-    const isEdited = holders.every((holder) => {
-      const { kind, name } = sourceOwner(holder, path, proposed);
-      const former = kind === "group" ? stored.group(name)?.settings?.files?.[path] : undefined;
-      return former && isUnconfirmed(path, former);
-    });
-    if (isEdited) return [];
-    const message = `would replace the generated file, which the nodes need; ${way}, or set replacesGenerated to true if this file is complete`;
-    return { ...each, message };
-  });
 }

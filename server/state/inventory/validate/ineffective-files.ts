@@ -1,13 +1,14 @@
 import { namesText } from "../../model/names-text.ts";
 import type { Settings } from "../../model/settings/settings.ts";
+import type { Change } from "../change.ts";
 import { sshdWarningsOf } from "./sshd.ts";
-
-type Owner = { name: string; settings?: Settings | undefined };
 
 const bootScripts = ["/etc/rc.local", "/etc/rc.d/rc.local"];
 
-/** Returns a warning for each of the site's files that would not take effect. */
-export function ineffectiveFiles({ groups, nodes }: Record<"groups" | "nodes", readonly Owner[]>): string[] {
+/** Returns a warning for each of the changed nodes' and groups' files that would not take effect. */
+export function ineffectiveFiles({ added, updated, savedGroups }: Change): string[] {
+  const groups = savedGroups.map(({ after }) => after);
+  const nodes = [...added, ...updated.map(({ after }) => after)];
   const found = new Map<string, string[]>();
   // The nodes of a range share one object.
   const known = new Map<Settings, string[]>();

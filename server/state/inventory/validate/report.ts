@@ -36,6 +36,22 @@ export class ErrorList {
   }
 }
 
+const editedLists: ReadonlyMap<string, string> = new Map([
+  ["addGroups", "groups"],
+  ["addKernelArguments", "kernelArguments"],
+]);
+
+/** Joins the errors of a request and of its change, each once. An invalid value that the request gives to all its nodes is not repeated for each. */
+export function withRequestErrors(
+  ofRequest: readonly ValidationError[],
+  ofChange: readonly ValidationError[],
+): ValidationError[] {
+  const reported = new Set(ofRequest.map(({ path: [field = ""] }) => editedLists.get(field) ?? field));
+  const shared = new Set(["image", "kernelArguments", "groups"]).intersection(reported);
+  const all = [...ofRequest, ...ofChange.filter(({ path }) => !shared.has(path[2] ?? ""))];
+  return [...new Map(all.map((error) => [JSON.stringify([error.path, error.message]), error])).values()];
+}
+
 /** Returns a `Report` for the fields below `prefix`. */
 export function below(report: Report, prefix: FieldPath): Report {
   return (path, message, reason) => report([...prefix, ...path], message, reason);

@@ -93,7 +93,7 @@ export const nodeFile = thing({
   ),
   replacesGenerated: optional(
     flag,
-    "Confirms that the file [replaces](files.md#host-names-and-accounts) the generated `/etc/hosts`, `/etc/passwd`, `/etc/group`, `/etc/shadow` or `/etc/gshadow`. Default: `false`.",
+    "Confirms that the file [replaces](files.md#generated-files) a generated one that the cluster needs, such as `/etc/hosts` or root's `authorized_keys`. Default: `false`.",
   ),
   reload: optional(
     unit,

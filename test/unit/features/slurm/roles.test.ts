@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { clusterFile } from "../../../../server/admin/use-cases/cluster.ts";
 import { mungeKeyFile } from "../../../../common/secrets.ts";
 import { hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
 import { anna, serveSlurmHead, type SlurmHead } from "../../../support/slurm/slurm-head.ts";
@@ -97,6 +98,9 @@ test("renaming a group warns that Slurm loses the feature, and names the file th
   assert.equal(await warnings(), "");
   await run("set-node", "n1", "--add-group", "gpu");
   assert.equal(await warnings(), "Slurm loses the feature gpu of n1; update jobs with --constraint=gpu");
+  const text = (await core.useCases.cluster.export({ secrets: false })).replaceAll("gpu", "accel");
+  const plan = await core.useCases.cluster.plan(clusterFile({ text, file: "cluster.yaml" }));
+  assert.equal(plan.warnings?.join(), await warnings());
   for (const line of ["NodeSet=gpus Feature=gpu", "PartitionName=a Nodes=feature{gpu}"]) {
     write("slurm.conf", `${line}\n`);
     assert.match(await warnings(), /update .*slurm\.conf, which selects nodes by it/, line);

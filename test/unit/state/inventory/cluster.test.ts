@@ -250,9 +250,10 @@ nodes:
         },
       ],
     });
-    assert.deepEqual(await errorsOf(inventory.plan(described(small))), [
-      "c.yaml:3:50: groups.compute.settings.files./etc/key: motd.hbs:2 (4 nodes)",
-    ]);
+    assert.deepEqual(
+      await errorsOf(inventory.plan(described(small.replace("content: hush", "template: motd")))),
+      ["c.yaml:3:50: groups.compute.settings.files./etc/key: motd.hbs:2 (3 nodes)"],
+    );
   });
 });
 
