@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { escapeControls } from "../../common/escape-controls.ts";
-import { decodeText } from "../base/lib/decode-text.ts";
+import { decodeYaml } from "../base/lib/decode-yaml.ts";
 import { AppError, formatError, messageOf } from "../base/lib/errors.ts";
 import { interruptedStatus } from "./output/errors.ts";
 import type { CliContext } from "./run.ts";
@@ -102,7 +102,7 @@ async function withoutInterrupts<T>(work: Promise<T>): Promise<T> {
 
 function readText(path: string): string {
   try {
-    return decodeText(readFileSync(path), path);
+    return decodeYaml(readFileSync(path), path);
   } catch (error) {
     if (error instanceof AppError) throw error;
     throw new AppError("invalid", `cannot read ${path}: ${messageOf(error)}`, { cause: error });

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
-import { decodeText } from "../base/lib/decode-text.ts";
+import { decodeText, withoutComments } from "../base/lib/decode-text.ts";
 import { parseMac } from "../base/lib/mac.ts";
 import { isNodeName } from "../state/model/node.ts";
 import { emptyRange, emptySelection, isSearch, noNodeText, rangeOfNames } from "../state/model/node-range.ts";
@@ -58,8 +58,8 @@ export async function readRanges(
 
 /** Returns the words of a file, or of standard input for `-`. A `#` starts a comment, as for ClusterShell's `nodeset`. @throws AppError */
 export async function readWords(file: string): Promise<string[]> {
-  const text = decodeText(await readInputFile(file), inputName(file));
-  return text.replaceAll(/(?:^|\s)#.*/gm, "").match(/(?:"[^"\n]*"|\S)+/g) ?? [];
+  const text = decodeText(await readInputFile(file), inputName(file), withoutComments);
+  return withoutComments(text).match(/(?:"[^"\n]*"|\S)+/g) ?? [];
 }
 
 function takesRange(command: Command): boolean {

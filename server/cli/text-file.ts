@@ -34,8 +34,16 @@ export async function readInputFile(file: string): Promise<Buffer> {
 }
 
 /** Reads a cluster file named on the command line; `-` is standard input. @throws AppError */
-export async function readTextFile(file: string): Promise<string> {
-  const text = decodeText(await readInputFile(file), inputName(file));
+export async function readClusterFile(file: string): Promise<string> {
+  return readTextFile(file, (await import("../base/lib/decode-yaml.ts")).decodeYaml);
+}
+
+/** Reads a text file that must not be empty. @throws AppError */
+export async function readTextFile(
+  file: string,
+  decode: (bytes: Buffer, name: string) => string = decodeText,
+): Promise<string> {
+  const text = decode(await readInputFile(file), inputName(file));
   if (text.trim() === "") throw new AppError("invalid", `${inputName(file)} is empty`);
   return text;
 }

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { release } from "node:os";
-import { decodeText } from "../../base/lib/decode-text.ts";
+import { decodeLeniently } from "../../base/lib/decode-text.ts";
 import { AppError, errnoOf, messageOf, orUndefined } from "../../base/lib/errors.ts";
 import { createImageCatalog } from "../../nodes/image/versions.ts";
 import type { Config } from "../../state/config/config.ts";
@@ -95,7 +95,7 @@ export async function readKnownSecrets(
   config: Config | undefined,
 ): Promise<KnownSecrets> {
   const texts = new Texts();
-  const source = orUndefined(() => decodeText(readFileSync(configFile), configFile, { fatal: false })) ?? "";
+  const source = orUndefined(() => decodeLeniently(readFileSync(configFile), configFile)) ?? "";
   const { value, errors } = parseConfigYaml(source, configFile);
   texts.addData(value, [], true);
   // An error may quote a line that was not parsed.

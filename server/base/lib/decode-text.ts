@@ -1,4 +1,5 @@
-import { AppError, orUndefined } from "./errors.ts";
+import { isUtf8 } from "node:buffer";
+import { AppError } from "./errors.ts";
 
 /** The encoding for the first two bytes of each byte order mark. */
 const marks = new Map([
@@ -7,40 +8,46 @@ const marks = new Map([
   ["feff", "utf-16be"],
 ]);
 
-type DecodeOptions = {
-  /** The encoding of a file without a byte order mark. */
-  encoding?: string | undefined;
-  /** If false, invalid bytes become U+FFFD. */
-  fatal?: boolean;
-  hint?: string;
-};
+/** A decoder puts this character in the place of the bytes that it cannot decode. */
+export const undecodable = "\uFFFD";
 
-/** Decodes a text file, and converts all line endings to LF. @throws AppError("invalid") if the bytes are not text in that encoding */
-export function decodeText(
-  bytes: Uint8Array,
-  file: string,
-  { encoding = "utf-8", fatal = true, hint = "save it as UTF-8" }: DecodeOptions = {},
-): string {
-  const decoder = new TextDecoder(marks.get(Buffer.from(bytes.subarray(0, 2)).toString("hex")) ?? encoding, {
-    fatal,
-  });
-  const text = orUndefined(() => decoder.decode(bytes));
-  if (text === undefined || text.includes("\0")) {
-    const [valid = ""] = new TextDecoder(decoder.encoding)
-      .decode(bytes)
-      .replaceAll("\0", "\uFFFD")
-      .split("\uFFFD", 1);
-    const message = `${file} is not a text file in ${decoder.encoding.toUpperCase()}`;
-    throw new AppError("invalid", `${message} (line ${valid.split(/\r\n?|\n/).length})`, { hint });
-  }
+/**
+ * Decodes a text file, and converts all line endings to LF. A byte order mark takes precedence over `encoding`.
+ * The caller must refuse an `undecodable` in a value that it uses. @throws AppError("invalid") for a binary file
+ */
+export function decodeLeniently(bytes: Uint8Array, file: string, encoding = "utf-8"): string {
+  const decoder = new TextDecoder(marks.get(Buffer.from(bytes.subarray(0, 2)).toString("hex")) ?? encoding);
+  const text = decoder.decode(bytes);
+  if (text.includes("\0"))
+    throw new AppError("invalid", `${file} is not a text file in ${decoder.encoding.toUpperCase()}`, {
+      hint: "save it as UTF-8",
+    });
   // Concatenated files have a byte order mark at the start of each part.
   return text.replaceAll(/\r\r\n|\r\n?/g, "\n").replaceAll(/^\uFEFF+/gm, "");
 }
 
-/** Decodes a YAML file that a head keeps. Invalid bytes in a comment must not stop its start, a restore or a scheduled build. */
-export function decodeStoredYaml(bytes: Uint8Array, file: string): string {
-  const withoutComments = Buffer.from(bytes)
-    .toString()
-    .replaceAll(/(?:^|\s)#.*/gm, "");
-  return decodeText(bytes, file, { fatal: withoutComments.includes("\uFFFD") });
+/**
+ * Decodes a text file whose values must be intact. `usedPart` removes what has no effect, such as comments, and keeps the line breaks.
+ * @throws AppError("invalid")
+ */
+export function decodeText(
+  bytes: Uint8Array,
+  file: string,
+  usedPart = (text: string): string => text,
+): string {
+  const text = decodeLeniently(bytes, file);
+  // A valid file can have the replacement character as a character of its own.
+  if (isUtf8(bytes)) return text;
+  const index = usedPart(text)
+    .split("\n")
+    .findIndex((line) => line.includes(undecodable));
+  if (index === -1) return text;
+  throw new AppError("invalid", `${file} has a value whose encoding is not UTF-8 (line ${index + 1})`, {
+    hint: "save the file as UTF-8",
+  });
+}
+
+/** Removes the comments of a format in which a `#` at the start of a word begins one. */
+export function withoutComments(text: string): string {
+  return text.replaceAll(/(?<=^|\s)#.*/gm, "");
 }

@@ -95,6 +95,8 @@ export const limits = {
   errorLine: 2000,
   /** Levels of files that an imported file includes. */
   includeDepth: 16,
+  /** Rows of one imported table, without the empty ones. */
+  tableRows: 250_000,
   /** Bytes of the sheets of a workbook when unpacked. */
   workbookBytes: 128 * mebibyte,
   /** Cells of a workbook, including the empty ones between values. */

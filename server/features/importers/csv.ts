@@ -5,6 +5,7 @@ import { syntaxError } from "./report.ts";
 import { splitSpacedLines } from "./spaced-columns.ts";
 import { holdsAddress, holdsMac, isRule, type Row, type Table } from "./table-cells.ts";
 import { classifyHeader } from "./table-headers.ts";
+import { rowFilter } from "./table-size.ts";
 
 const delimiters = [",", ";", "\t", "|"];
 
@@ -18,15 +19,12 @@ export function parseCsv({ name, text: whole }: Source): Table {
   const text = stated === undefined ? whole : whole.replace(/.*/, "");
   const sample = text.split("\n", 100).map((line) => line.slice(0, 2000));
   const delimiter = stated ?? detectDelimiter(sample);
-  if (delimiter === undefined || delimiter === " ")
-    return {
-      name,
-      rows: splitSpacedLines(text.split("\n")).map((cells, index) => ({ line: index + 1, cells })),
-    };
+  if (delimiter === undefined || delimiter === " ") return { name, rows: spacedRows(name, text) };
   const quote = sample.some((line) => line.includes(`'${delimiter}'`) && /^'.*'$/.test(line)) ? "'" : '"';
   if (delimiter === quote) throw syntaxError({ file: name, line: 1 }, "a quote cannot be the separator");
   const isMarkdown = delimiter === "|" && text.split("\n").some((each) => isRule({ cells: each.split("|") }));
   const rows: Row[] = [];
+  const isKept = rowFilter(name);
   let line = 1;
   try {
     parse(withoutQuotesInComments(isMarkdown ? text.replaceAll("\\|", barEntity) : text, delimiter), {
@@ -40,7 +38,8 @@ export function parseCsv({ name, text: whole }: Source): Table {
       on_record: (cells: string[]) => {
         checkSwallowedRows(cells, delimiter, { file: name, line });
         // relax_quotes keeps the quotes of a cell that is followed by spaces.
-        rows.push({ line, cells: cells.map((cell) => /^"([^"]*)" +$/.exec(cell)?.[1] ?? cell) });
+        const row = { line, cells: cells.map((cell) => /^"([^"]*)" +$/.exec(cell)?.[1] ?? cell) };
+        if (isKept(row)) rows.push(row);
         line += cells.join("").split("\n").length;
         return null;
       },
@@ -51,6 +50,15 @@ export function parseCsv({ name, text: whole }: Source): Table {
     throw syntaxError({ file: name, line }, problem);
   }
   return { name, rows: isMarkdown ? rows.map(withoutMarkdown) : rows };
+}
+
+function spacedRows(name: string, text: string): Row[] {
+  const isKept = rowFilter(name);
+  const lines = text
+    .split("\n")
+    .flatMap((whole, index) => (isKept({ cells: [whole] }) ? { line: index + 1, whole } : []));
+  const rows = splitSpacedLines(lines.map(({ whole }) => whole));
+  return lines.map(({ line }, index) => ({ line, cells: rows[index] ?? [] }));
 }
 
 /** Removes the marks of code, bold text, links and alignment, and decodes bars and line breaks. */

@@ -1,3 +1,4 @@
+import { undecodable } from "../../base/lib/decode-text.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
@@ -21,7 +22,16 @@ import { allGroup } from "../../state/model/lineage.ts";
 import type { ColumnChoice } from "./formats.ts";
 import { HostTable } from "./host-table.ts";
 import { type FileSystem, Includes } from "./includes.ts";
-import { changed, ImportReport, irrelevant, lost, type Place, type Reason, reasons } from "./report.ts";
+import {
+  changed,
+  encodingHint,
+  ImportReport,
+  irrelevant,
+  lost,
+  type Place,
+  type Reason,
+  reasons,
+} from "./report.ts";
 
 /** The values that both machines and groups have. */
 export type SharedValues = {
@@ -35,7 +45,8 @@ export type SharedValues = {
   settings?: Settings | undefined;
 };
 
-export type DraftGroup = SharedValues & { name: string };
+/** `place` is where the files first name the group. */
+export type DraftGroup = SharedValues & { name: string; place: Place };
 
 export const bmcFields = ["address", "mac", "user", "password", "port", "system"] as const;
 
@@ -114,6 +125,7 @@ export class Draft {
   /** Dynamic leases. They become nodes only if the files define no machine. */
   readonly leases: Machine[] = [];
   readonly groups = new Map<string, DraftGroup>();
+  readonly #files: FileSystem;
   #machineCount = 0;
   readonly #groupSuffixes = new Map<string, number>();
 
@@ -125,6 +137,7 @@ export class Draft {
   readonly canAsk: boolean;
 
   constructor(files: FileSystem, choices: readonly ColumnChoice[], readsSecrets: boolean, canAsk = false) {
+    this.#files = files;
     this.canAsk = canAsk;
     this.readsSecrets = readsSecrets;
     this.choices = choices;
@@ -133,6 +146,14 @@ export class Draft {
 
   note(place: Place, what: string, reason: Reason): void {
     this.report.add(place, what, reason);
+  }
+
+  /** Refuses a value that the import uses if any text in it could not be decoded. The message does not quote it, because it may be a password. */
+  checkDecoded(value: unknown, { file, line }: Place, what = "a value"): void {
+    const encoding = this.#files.failedEncoding?.();
+    if (encoding === undefined || !hasUndecodable(value)) return;
+    const message = `${file}:${line}: the encoding of ${what} is not ${encoding.toUpperCase()}`;
+    throw new AppError("invalid", message, { hint: encodingHint });
   }
 
   add(machine: Machine): void {
@@ -147,6 +168,7 @@ export class Draft {
   }
 
   readMac(owner: Machine, text: string, place: Place): Mac | undefined {
+    this.checkDecoded(text, place);
     const { value, error } = readMac(text);
     if (error !== undefined) this.note(place, itemOf(owner, text), lost(error));
     return value;
@@ -159,6 +181,7 @@ export class Draft {
 
   /** Sets the machine's address. If it is not readable, the machine is marked so that it cannot get another one unnoticed. */
   addAddress(machine: Machine, text: string, place: Place): void {
+    this.checkDecoded(text, place);
     const { value, error = unusableError(value) } = readIpv4(text);
     const isFirst = (machine.ip ?? machine.unreadAddress ?? machine.addressName) === undefined;
     if (error !== undefined) {
@@ -183,6 +206,7 @@ export class Draft {
 
   addSerial(machine: Machine, text: string, place: Place): void {
     if (text === "") return;
+    this.checkDecoded(text, place);
     const { value, error } = readSerial(plainValue(text));
     machine.serial = value;
     // Other programs record whatever the firmware reports, and a machine with a MAC address does not need it.
@@ -224,6 +248,7 @@ export class Draft {
 
   /** Returns the group with this name, and creates it if needed. */
   group(text: string, place: Place): DraftGroup | undefined {
+    this.checkDecoded(text, place);
     const name = isNodeName(text) ? text : toLabel(text);
     if (name === undefined || nameError("group", name) !== undefined) {
       const builtIn = irrelevant("the group all is built in and contains every node");
@@ -232,12 +257,14 @@ export class Draft {
     }
     const known = this.groups.get(name);
     if (known === undefined && name !== text) this.note(place, `${text} -> ${name}`, groupRenamed);
-    return known ?? this.#createGroup(name);
+    return known ?? this.#createGroup(name, place);
   }
 
   /** Returns the group that a row `@NAME` of a table gives values to. Unlike a member's list, such a row can name `all`. */
   groupOfRow(text: string, place: Place): DraftGroup | undefined {
-    return text === allGroup ? (this.groups.get(text) ?? this.#createGroup(text)) : this.group(text, place);
+    return text === allGroup
+      ? (this.groups.get(text) ?? this.#createGroup(text, place))
+      : this.group(text, place);
   }
 
   join(member: SharedValues, text: string, place: Place): void {
@@ -247,6 +274,7 @@ export class Draft {
 
   /** Creates a group with values of its own. It gets another name if this one is invalid or taken. */
   defineGroup(text: string, place: Place): DraftGroup {
+    this.checkDecoded(text, place);
     const label = (isNodeName(text) ? text : toLabel(text)) ?? `group-${place.line}`;
     let name = nameError("group", label) === undefined ? label : `${label}-nodes`;
     while (this.groups.has(name)) {
@@ -255,11 +283,12 @@ export class Draft {
       name = `${label.slice(0, 55)}-${suffix}`;
     }
     if (name !== text) this.note(place, `${text || "group without a name"} -> ${name}`, groupRenamed);
-    return this.#createGroup(name);
+    return this.#createGroup(name, place);
   }
 
   /** Converts another program's image name. A node that names a missing image fails the plan, which is safer than booting the default. */
   imageName(text: string, place: Place): string | undefined {
+    this.checkDecoded(text, place);
     if (text === "" || isImageName(text)) return text || undefined;
     const dotted = text.toLowerCase().replaceAll(/[^a-z0-9.]+/g, "-");
     const name = isImageName(dotted) ? dotted : (toLabel(text.slice(-60)) ?? "unnamed");
@@ -271,11 +300,19 @@ export class Draft {
     return name;
   }
 
-  #createGroup(name: string): DraftGroup {
-    const group = { name, groups: [], kernelArguments: [], options: new Map() };
+  #createGroup(name: string, place: Place): DraftGroup {
+    const group = { name, place, groups: [], kernelArguments: [], options: new Map() };
     this.groups.set(name, group);
     return group;
   }
+}
+
+function hasUndecodable(value: unknown): boolean {
+  if (typeof value === "string") return value.includes(undecodable);
+  // The text of a DHCP option has been encoded again.
+  if (value instanceof Uint8Array) return Buffer.from(value).includes(undecodable);
+  if (value instanceof Map) return [...value.values()].some(hasUndecodable);
+  return typeof value === "object" && value !== null && Object.entries(value).flat().some(hasUndecodable);
 }
 
 /** Returns why no node can have an address: it is unspecified, loopback, multicast or reserved (RFC 6890). */

@@ -50,6 +50,9 @@ export function finish(
   });
   setPositions(entries, files);
   for (const entry of entries) resolve(entry, draft);
+  for (const { place, ...values } of draft.groups.values()) draft.checkDecoded(values, place);
+  // The entry that another one continues is in the list itself.
+  for (const { place, continues: _above, ...values } of entries) draft.checkDecoded(values, place);
   const machines = mergeMachines(entries, draft.report);
   for (const machine of machines) resolveByOwnName(machine, draft);
   // A second pass finds the conflicts among addresses that were just resolved.

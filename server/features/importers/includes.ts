@@ -16,6 +16,8 @@ export type FileSystem = {
   /** Returns the size of a regular file or the sorted names in a directory; undefined if the path is neither or is not readable. */
   inspect: (path: string) => number | readonly string[] | undefined;
   read: (path: string) => string;
+  /** Returns the encoding in which a file that has been read had invalid bytes, if there was one. */
+  failedEncoding?: () => string | undefined;
 };
 
 /** Each included file counts as at least this size, which also limits their number. */

@@ -1,3 +1,4 @@
+import { undecodable } from "../../base/lib/decode-text.ts";
 import { AppError } from "../../base/lib/errors.ts";
 
 export type Place = { file: string; line: number };
@@ -6,7 +7,7 @@ export type Place = { file: string; line: number };
 export type NoteKind = "lost" | "changed" | "irrelevant";
 
 /** An option of the import that changes what a note reports. The command line adds its flag to the note. */
-type ImportOption = "column" | "where" | "sheet" | "secrets";
+type ImportOption = "column" | "where" | "sheet" | "secrets" | "encoding";
 
 /** Why something was not imported as it is. Notes with the same reason are printed together, so `why` names no single item. */
 export type Reason = { kind: NoteKind; why: string; option?: ImportOption };
@@ -72,7 +73,11 @@ const longestItem = 160;
 export class ImportReport {
   readonly #notes = new Map<string, Note>();
 
-  add({ file, line }: Place, item: string, { kind, why, ...advice }: Reason): void {
+  add({ file, line }: Place, item: string, reason: Reason): void {
+    const isGarbled = reason.kind === "lost" && item.includes(undecodable);
+    const { kind, why, ...advice } = isGarbled
+      ? lost(`${reason.why}; it has a character in another encoding`, "encoding")
+      : reason;
     const shown = item
       .slice(0, longestItem)
       .replaceAll(/(?<=\/\/)[^\s/@]+@/g, "(hidden)@")
@@ -88,6 +93,9 @@ export class ImportReport {
     return [...byFile.values()].flatMap((notes) => notes.sort((one, other) => one.line - other.line));
   }
 }
+
+export const encodingHint =
+  "save the file as UTF-8 or .xlsx, or name its encoding, as in --encoding windows-1252";
 
 /** Creates the error for a file that its own program would refuse. */
 export function syntaxError({ file, line }: Place, message: string): AppError {

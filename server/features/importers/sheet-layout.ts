@@ -2,6 +2,7 @@ import { formatNumber } from "./number-format.ts";
 import { lost } from "./report.ts";
 import type { Row, Table } from "./table-cells.ts";
 import { classifyHeader } from "./table-headers.ts";
+import { rowFilter } from "./table-size.ts";
 
 // The workbook reader returns only the stored values. This file reads what else decides how a sheet looks.
 
@@ -117,9 +118,10 @@ export function displayedTable(name: string, values: string[][], layout: SheetLa
     else if (isNumber && Number.isFinite(Number(text))) cells[column - 1] = formatNumber(text, format);
   }
   fillMergedCells(values, layout.merged);
+  const isKept = rowFilter(name);
   const rows = values.flatMap((cells, index): Row[] => {
     const line = index + 1;
-    if (!layout.hiddenRows.has(line)) return [{ line, cells }];
+    if (!layout.hiddenRows.has(line)) return isKept({ cells }) ? [{ line, cells }] : [];
     if (cells.some((cell) => cell !== "")) omitted.push({ line, what: `row ${line}`, reason: hiddenRow });
     return [];
   });

@@ -32,6 +32,8 @@ const accessory = changed(
   "where",
 );
 
+const unusedFields: ReadonlySet<Column["field"]> = new Set(["ignore", "other-address"] as const);
+
 /** Converts the rows of one table to machines and groups. */
 export class RowReader {
   readonly #file: string;
@@ -95,6 +97,7 @@ export class RowReader {
     const name = plainValue(values("name")[0]?.text ?? "");
     if (name.startsWith("@")) {
       const group = draft.groupOfRow(name.slice(1), place);
+      this.#checkDecoded(row, place);
       if (group !== undefined) readSharedValues(group, values, place, draft);
       return;
     }
@@ -131,12 +134,14 @@ export class RowReader {
         !holdsData(row) &&
         (isText || isTotal(row)) &&
         !/^[\w.-]*\d$/.test(name.replaceAll(" ", filledCells(row).length > 1 ? "" : " "));
+      if (!isHarmless) this.#checkDecoded(row, place);
       return draft.note(
         place,
         `row ${row.line}`,
         isHarmless ? notMachine : lost("has no usable name, MAC address or IP address"),
       );
     }
+    this.#checkDecoded(row, place);
     const isNode = first.startsWith("'") || values("machine-id").length > 0 || undefined;
     const range = rangeOfRow(name, values);
     if (range !== undefined)
@@ -150,6 +155,12 @@ export class RowReader {
       this.#addMachine(machine, own);
       this.#checkRow(machine, row);
     }
+  }
+
+  #checkDecoded({ cells }: Row, place: Place): void {
+    for (const { field, index, title } of this.#columns)
+      if (field !== undefined && !unusedFields.has(field))
+        this.#draft.checkDecoded(cells[index], place, `a value in the column ${JSON.stringify(title)}`);
   }
 
   /** Adds a machine without the serial number of its chassis. A row with the same position, or with none, has a further NIC. */

@@ -26,6 +26,13 @@ export class RowSelection {
     return this.#conditions.some((condition) => matchesChoice(column, condition));
   }
 
+  /** Returns true if a condition compares this column with characters beyond ASCII, which no undecodable cell can match. */
+  needsAccents(column: Column): boolean {
+    return this.#conditions.some(
+      (condition) => matchesChoice(column, condition) && /\P{ASCII}/u.test(condition.pattern),
+    );
+  }
+
   /** Returns the rows that do not meet the conditions. A row needs one of the wanted values of each column, and no unwanted value. */
   rejected(rows: readonly Row[], columns: readonly Column[]): Set<Row> {
     const byColumn = Map.groupBy(this.#conditions, (condition) =>

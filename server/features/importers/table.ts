@@ -136,6 +136,9 @@ export function importTables(
         place,
         draft,
       );
+      for (const { index, title } of columns.filter((column) => selection.needsAccents(column)))
+        for (const { line, cells } of rows)
+          draft.checkDecoded(cells[index], { file, line }, `a value in the column ${JSON.stringify(title)}`);
       for (const title of selection.missingIn(columns)) draft.note(place, title, notFiltered);
       const serials = columns.find((column) => column.field === "serial" && !selection.uses(column));
       for (const row of rejected) {

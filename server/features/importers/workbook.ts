@@ -1,6 +1,6 @@
 import { strFromU8, strToU8, type Unzipped, unzipSync, zipSync } from "fflate";
 import readExcelFile from "read-excel-file/universal";
-import { AppError, messageOf } from "../../base/lib/errors.ts";
+import { AppError } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import { lost } from "./report.ts";
 import {
@@ -84,7 +84,9 @@ async function parse(bytes: Uint8Array, file: string): Promise<Sheet[]> {
     });
   } catch (error) {
     if (error instanceof AppError) throw error;
-    throw new AppError("invalid", `${file} is not a readable .xlsx workbook: ${messageOf(error)}`, {
+    // The libraries' messages describe their own code, such as a missing function for a workbook without sheets.
+    throw new AppError("invalid", `${file} is not a readable .xlsx workbook: it is damaged or incomplete`, {
+      hint: "open it in a spreadsheet program, and save it again as .xlsx or CSV",
       cause: error,
     });
   }

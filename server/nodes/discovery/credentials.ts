@@ -1,7 +1,7 @@
 import { readFile, stat } from "node:fs/promises";
 import { parse } from "yaml";
 import { z } from "zod";
-import { decodeStoredYaml } from "../../base/lib/decode-text.ts";
+import { decodeYaml } from "../../base/lib/decode-yaml.ts";
 import { AppError, errnoOf, orUndefined } from "../../base/lib/errors.ts";
 
 const password = z.string().min(8).max(255);
@@ -39,7 +39,7 @@ export async function readCredentials(file: string): Promise<SnmpCredentials> {
   if (!status.isFile() || status.size > largestFile)
     throw fail(`is not a file of at most ${largestFile} bytes`);
   if ((status.mode & 0o007) !== 0) throw fail("is accessible to every user; change its mode to 600");
-  const text = decodeStoredYaml(await readFile(file).catch(unreadable), file);
+  const text = decodeYaml(await readFile(file).catch(unreadable), file);
   // The failsafe schema keeps a password such as 00123456 text.
   const value: unknown = orUndefined(() => parse(text, { schema: "failsafe", logLevel: "error" }));
   const isUser = typeof value === "object" && value !== null && "user" in value;

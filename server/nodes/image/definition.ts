@@ -1,7 +1,7 @@
 import { accessSync, constants, readFileSync } from "node:fs";
 import path from "node:path";
 import { z } from "zod";
-import { decodeStoredYaml } from "../../base/lib/decode-text.ts";
+import { decodeYaml } from "../../base/lib/decode-yaml.ts";
 import { described, optional } from "../../base/lib/described.ts";
 import { AppError, errnoOf, formatError, messageOf, type ValidationError } from "../../base/lib/errors.ts";
 import type { Immutable } from "../../base/lib/immutable.ts";
@@ -110,7 +110,7 @@ export const definitionSchema = fields.superRefine(({ name, dracut, kernelOf }, 
 export function readDefinitionText(directory: string): string {
   const file = path.join(directory, definitionFile);
   try {
-    return decodeStoredYaml(readFileSync(file), file);
+    return decodeYaml(readFileSync(file), file);
   } catch (error) {
     if (error instanceof AppError) throw error;
     const missing = errnoOf(error) === "ENOENT" || errnoOf(error) === "ENOTDIR";

@@ -1,5 +1,5 @@
 import { lstatSync, readFileSync, writeFileSync } from "node:fs";
-import { decodeStoredYaml } from "../../base/lib/decode-text.ts";
+import { decodeYaml } from "../../base/lib/decode-yaml.ts";
 import { AppError, errnoOf, messageOf, type ValidationError } from "../../base/lib/errors.ts";
 import { newerFormatError } from "../../base/lib/newer-format.ts";
 import { authorizedKeyError } from "../../base/lib/ssh-keys.ts";
@@ -31,12 +31,12 @@ export function loadConfig(file: string): Config {
 }
 
 export function parseConfigBytes(bytes: Buffer, file: string): Config {
-  return parseConfig(decodeStoredYaml(bytes, file), file);
+  return parseConfig(decodeYaml(bytes, file), file);
 }
 
 /** @throws AppError if the file is missing or is not text */
 export function readConfigText(file: string): string {
-  return decodeStoredYaml(readConfigFile(file), file);
+  return decodeYaml(readConfigFile(file), file);
 }
 
 /**
@@ -51,7 +51,7 @@ export function parseUsableConfig(bytes: Buffer, file: string): { config: Config
   // Used as it is if the encoding is the error.
   let text = bytes.toString();
   try {
-    text = decodeStoredYaml(bytes, file);
+    text = decodeYaml(bytes, file);
     return { config: parseConfig(text, file) };
   } catch (error) {
     if (!(error instanceof AppError) || error.code !== "invalid") throw error;

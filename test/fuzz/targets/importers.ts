@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type Format, formats } from "../../../server/features/importers/formats.ts";
 import { readCluster } from "../../../server/state/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../server/state/inventory/file/write-cluster.ts";
-import { decodeText } from "../../../server/base/lib/decode-text.ts";
+import { decodeLeniently } from "../../../server/base/lib/decode-text.ts";
 import { AppError } from "../../../server/base/lib/errors.ts";
 import { generatedFile, importTexts } from "../../support/inventory/importing.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
@@ -74,7 +74,7 @@ export const importerTargets: readonly FuzzTarget[] = (Object.keys(formats) as F
   rooms: ["/server/features/importers/"],
   run: (bytes) => {
     try {
-      const text = decodeText(bytes, "input", { encoding: "windows-1252" });
+      const text = decodeLeniently(bytes, "input", "windows-1252");
       const { description } = importTexts(text, { format, others: { "/in/other": text } });
       const { errors } = readCluster(writeCluster(description, { secrets: true }), "cluster.yaml");
       assert.deepEqual(

@@ -79,6 +79,7 @@ const rows: Record<keyof typeof limits, string> = {
   execInputBytes: "Input that `provision exec` reads",
   includeDepth: "Nesting of included files",
   workbookBytes: "Unpacked size of a workbook",
+  tableRows: "Rows of one imported table",
   workbookCells: "Cells of a workbook",
   errorLine: "One line of an error",
 };

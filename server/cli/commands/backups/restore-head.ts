@@ -8,7 +8,7 @@ import { openCore } from "../../../wiring/core.ts";
 import { hasVote, otherHead, ownEntry, readMembership } from "../../../standby/membership.ts";
 import { PeerHead } from "../../../standby/peer-backup.ts";
 import { markAsSource } from "../../../standby/source-marker.ts";
-import { decodeStoredYaml } from "../../../base/lib/decode-text.ts";
+import { decodeYaml } from "../../../base/lib/decode-yaml.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { silentLog } from "../../../base/lib/log.ts";
 import type { HttpService } from "../../../state/model/http-service.ts";
@@ -188,7 +188,7 @@ async function configOfBackup(file: string, configFile: string): Promise<Config>
   if (backup.state !== "ok") throw unusableBackup(backup);
   const configuration = readHeadFiles(file).files.find(({ place }) => place === "configuration")?.content;
   if (configuration !== undefined)
-    return parseConfig(decodeStoredYaml(Buffer.from(configuration), configFile), configFile);
+    return parseConfig(decodeYaml(Buffer.from(configuration), configFile), configFile);
   throw new AppError(
     "not-found",
     `${configFile} does not exist, and the backup ${file} contains no configuration`,

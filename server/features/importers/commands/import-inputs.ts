@@ -1,10 +1,11 @@
+import { isUtf8 } from "node:buffer";
 import { accessSync, constants, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { naturalOrder } from "../../../../common/natural-order.ts";
 import { detectFormat } from "../detect.ts";
 import type { Workbook } from "../import-files.ts";
 import { type FileSystem, isBackupName, type Source } from "../includes.ts";
-import { decodeText } from "../../../base/lib/decode-text.ts";
+import { decodeLeniently, undecodable } from "../../../base/lib/decode-text.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../../base/lib/limits.ts";
 import { usageError } from "../../../cli/output/errors.ts";
@@ -21,21 +22,30 @@ const inspect: FileSystem["inspect"] = (path) => {
   }
 };
 
-function decode(bytes: Uint8Array, name: string, encoding: string | undefined): string {
-  const hint = "save it as UTF-8 or .xlsx, or name its encoding, as in --encoding windows-1252";
-  return decodeText(bytes, name, { encoding, hint });
+/** The files of this machine, and the decoder for all text of one import. */
+export type LocalFiles = FileSystem & { decode: (bytes: Buffer, name: string) => string };
+
+/** `named` is the encoding that the user has named. */
+export function localFiles(named = "utf-8"): LocalFiles {
+  let failed: string | undefined;
+  const decode = (bytes: Buffer, name: string): string => {
+    // One name must not garble the files of a command that are UTF-8. Null bytes are valid in UTF-8, but only UTF-16 has them in a text.
+    const isPlain = isUtf8(bytes) && !bytes.includes(0);
+    const text = decodeLeniently(bytes, name, isPlain ? "utf-8" : named);
+    if (!isPlain && text.includes(undecodable)) failed = named;
+    return text;
+  };
+  return { inspect, decode, read: (path) => decode(readFileSync(path), path), failedEncoding: () => failed };
 }
 
-/** Returns the files of this machine, for includes. */
-export function localFiles(encoding: string | undefined): FileSystem {
-  return { inspect, read: (path) => decode(readFileSync(path), path, encoding) };
-}
+/** An .xls workbook is a compound file ([MS-CFB] 2.2), and so is an encrypted .xlsx workbook. */
+const compoundFileSignature = "d0cf11e0a1b11ae1";
 
 /** Reads the files named on the command line. A directory stands for the files in it. @throws AppError */
 export async function readInputs(
   names: readonly string[],
   sheet: string | undefined,
-  encoding: string | undefined,
+  files: LocalFiles,
 ): Promise<(Source | Workbook)[]> {
   const inputs: (Source | Workbook)[] = [];
   let total = 0;
@@ -47,16 +57,20 @@ export async function readInputs(
         "invalid",
         `the total size of the files ${exceedsLimit(limits.inputFileBytes, "bytes")}`,
       );
+    if (bytes.toString("hex", 0, 8) === compoundFileSignature)
+      throw new AppError("invalid", `${name} is an .xls workbook, or one with a password`, {
+        hint: "save it as .xlsx without a password, or as CSV",
+      });
     if (bytes.toString("latin1", 0, 4) === "PK\u0003\u0004") {
       const { readWorkbook } = await import("../workbook.ts");
       inputs.push({ name, sheets: await readWorkbook(bytes, name, sheet) });
-    } else inputs.push({ name, path: resolve(file), text: decode(bytes, name, encoding) });
+    } else inputs.push({ name, path: resolve(file), text: files.decode(bytes, name) });
   }
   if (sheet !== undefined && inputs.every((input) => "text" in input))
     throw usageError("--sheet", "none of the files is a workbook");
   const named = new Map(inputs.flatMap((input) => ("text" in input ? [[input.path, input] as const] : [])));
   for (const directory of names.filter((name) => mayBeInventory(name, named)))
-    for (const source of nestedInventories(directory, limits.inputFileBytes - total, encoding)) {
+    for (const source of nestedInventories(directory, limits.inputFileBytes - total, files)) {
       const known = named.get(source.path);
       if (known === undefined) {
         inputs.push(source);
@@ -84,7 +98,7 @@ const notInventory =
   /(?:^|\/)(?:group_vars|host_vars|vars_plugins)$|\.(?:orig|bak|swp|cfg|retry|py[co]|rpm|md|txt|rst)$/;
 
 /** Finds the Ansible inventories in the subdirectories of a directory. The import reports the files that are left as lost. */
-function nestedInventories(directory: string, mostBytes: number, encoding: string | undefined): Source[] {
+function nestedInventories(directory: string, mostBytes: number, files: FileSystem): Source[] {
   const visited = new Set([realpathSync(directory)]);
   let bytes = 0;
   const visit = (name: string): Source[] => {
@@ -93,7 +107,7 @@ function nestedInventories(directory: string, mostBytes: number, encoding: strin
     visited.add(realpathSync(name));
     if (typeof found === "object") return (entriesOf(name) ?? []).flatMap(visit);
     bytes += found;
-    const text = bytes > mostBytes ? "" : readTextOrEmpty(name, encoding);
+    const text = bytes > mostBytes ? "" : readTextOrEmpty(name, files);
     return detectFormat(text)?.format === "ansible"
       ? [{ name, path: resolve(name), text, inventories: [resolve(directory)] }]
       : [];
@@ -102,9 +116,9 @@ function nestedInventories(directory: string, mostBytes: number, encoding: strin
 }
 
 /** Returns no text for a binary file. */
-function readTextOrEmpty(name: string, encoding: string | undefined): string {
+function readTextOrEmpty(name: string, files: FileSystem): string {
   try {
-    return localFiles(encoding).read(name);
+    return files.read(name);
   } catch (error) {
     if (error instanceof AppError) return "";
     throw error;

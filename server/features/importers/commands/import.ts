@@ -1,5 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type ColumnChoice, columnFields, type Format, formats, type RowCondition } from "../formats.ts";
+import { encodingHint } from "../report.ts";
+import { undecodable } from "../../../base/lib/decode-text.ts";
 import { AppError, orUndefined } from "../../../base/lib/errors.ts";
 import { act, type CommandText, define } from "../../../cli/define.ts";
 import { ask } from "../../../cli/prompt.ts";
@@ -110,7 +112,7 @@ export function addImport(program: Command, context: CliContext): void {
     .option("--sheet <name>", "read only this sheet of a workbook (default: all visible sheets)")
     .option(
       "--encoding <name>",
-      "encoding of text files without a byte order mark, such as windows-1252 (default: utf-8)",
+      "encoding of the text files that are not UTF-8, such as windows-1252",
       knownEncoding,
     )
     .option(
@@ -142,13 +144,14 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   const { importFiles } = await import("../import-files.ts");
   const { writeCluster } = await import("../../../state/inventory/file/write-cluster.ts");
   const { privatePathsOf } = await import("../../../state/model/settings/secret-files.ts");
-  const sources = await readInputs(files, sheet, encoding);
+  const local = localFiles(encoding);
+  const sources = await readInputs(files, sheet, local);
   const target = output === undefined ? undefined : new ImportOutput(run, output, sources);
   const { withAnswers } = await import("./import-questions.ts");
   const canAsk = run.terminal.interactive && !json && !files.includes("-");
   const dialog = canAsk ? { ask, print: (line: string) => run.terminal.err(line) } : undefined;
   const convert = (answers: readonly ColumnChoice[]): ReturnType<typeof importFiles> =>
-    withSelectionHint(() =>
+    withHints(() =>
       importFiles(sources, {
         format: from,
         columns: [...(column ?? []), ...answers],
@@ -158,7 +161,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
         names,
         group,
         subdirectories: subdirectoriesOf(files),
-        files: target?.observing(localFiles(encoding)) ?? localFiles(encoding),
+        files: target?.observing(local) ?? local,
       }),
     );
   const imported = await withAnswers(convert, dialog);
@@ -194,12 +197,21 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   return isRefused ? 1 : 0;
 }
 
-/** A list with more machines than names usually has rows or sheets of other things. */
-function withSelectionHint<T>(convert: () => T): T {
+/** Adds the flags that resolve an error. */
+function withHints<T>(convert: () => T): T {
   try {
     return convert();
   } catch (error) {
-    if (!(error instanceof AppError) || error.reason?.code !== "more-machines-than-names") throw error;
+    if (!(error instanceof AppError)) throw error;
+    // An error that quotes an undecodable header or value is not about that text, but about its encoding.
+    if (
+      [error.message, ...error.errors.map(({ message }) => message)].some((text) =>
+        text.includes(undecodable),
+      )
+    )
+      throw new AppError(error.code, error.message, { errors: error.errors, hint: encodingHint });
+    // A list with more machines than names usually has rows or sheets of other things.
+    if (error.reason?.code !== "more-machines-than-names") throw error;
     throw new AppError(error.code, error.message, {
       errors: error.errors,
       hint: "select the machines with --where HEADER=VALUE, or one sheet with --sheet",

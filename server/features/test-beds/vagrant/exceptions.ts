@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { decodeText } from "../../../base/lib/decode-text.ts";
+import { decodeYaml } from "../../../base/lib/decode-yaml.ts";
 import type { Config } from "../../../state/config/config.ts";
 import { parseConfigYaml } from "../../../state/config/syntax.ts";
 import { testClusterSchema } from "../../../state/config/test-keys.ts";
@@ -14,7 +14,7 @@ const schema = z.strictObject({ testCluster: testClusterSchema });
 export function readExceptions(directory: string): Config["testCluster"] | undefined {
   const file = join(directory, exceptionsFile);
   const { value, errors, positionOf } = parseConfigYaml(
-    existsSync(file) ? decodeText(readFileSync(file), file) : "",
+    existsSync(file) ? decodeYaml(readFileSync(file), file) : "",
     file,
   );
   throwIfInvalid(file, errors);

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
-import { decodeText } from "../../../base/lib/decode-text.ts";
+import { decodeText, withoutComments } from "../../../base/lib/decode-text.ts";
 import { AppError, messageOf, orUndefined } from "../../../base/lib/errors.ts";
 import {
   type ArchiveName,
@@ -45,7 +45,7 @@ export function requireDirectory(location: string): void {
 
 function storedLogin({ origin }: URL, file: string | undefined): URL | undefined {
   if (file === undefined) return undefined;
-  const urls = decodeText(readSetting("credentialsFile", file), file)
+  const urls = decodeText(readSetting("credentialsFile", file), file, withoutComments)
     .split("\n")
     .flatMap((line, index) => {
       if (/^\s*(?:#|$)/.test(line)) return [];

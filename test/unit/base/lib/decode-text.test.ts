@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
-import { decodeStoredYaml, decodeText } from "../../../../server/base/lib/decode-text.ts";
+import { decodeLeniently, decodeText, withoutComments } from "../../../../server/base/lib/decode-text.ts";
+import { decodeYaml } from "../../../../server/base/lib/decode-yaml.ts";
 
 const text = "name: café\nip: 10.0.1.1\n";
 const utf16 = (content: string): Buffer => Buffer.from(content, "utf16le");
@@ -22,9 +23,9 @@ describe("decodeText", () => {
     it(`reads ${name}`, () => assert.equal(decodeText(bytes, "f"), text));
 
   it("uses a named encoding only for a file without a byte order mark", () => {
-    const options = { encoding: "windows-1252" };
-    assert.equal(decodeText(Buffer.from("caf\u00E9 \u0096", "latin1"), "f", options), "café –");
-    for (const bytes of Object.values(marked)) assert.equal(decodeText(bytes, "f", options), text);
+    assert.equal(decodeLeniently(Buffer.from("caf\u00E9 \u0096", "latin1"), "f", "windows-1252"), "café –");
+    for (const bytes of Object.values(marked))
+      assert.equal(decodeLeniently(bytes, "f", "windows-1252"), text);
   });
 
   const refused = {
@@ -38,23 +39,34 @@ describe("decodeText", () => {
   for (const [name, bytes] of Object.entries(refused))
     it(`refuses ${name}`, () =>
       assert.throws(() => decodeText(bytes, "f"), {
-        message: /^f is not a text file in UTF-/,
+        message: /^f (?:is not a text file in|has a value whose encoding is not) UTF-/,
         hint: /UTF-8/,
       }));
 
   it("names the first line that it cannot read", () => {
     const bytes = Buffer.from("a\r\nb\r\n# Größe\r\né\r\n", "latin1");
-    assert.throws(() => decodeText(bytes, "f"), { message: "f is not a text file in UTF-8 (line 3)" });
+    assert.throws(() => decodeText(bytes, "f"), {
+      message: "f has a value whose encoding is not UTF-8 (line 3)",
+    });
+    assert.throws(() => decodeText(bytes, "f", withoutComments), /\(line 4\)/);
   });
+
+  it("accepts a replacement character that the file itself has", () =>
+    assert.equal(decodeText(Buffer.from("T\uFFFDr"), "f"), "T\uFFFDr"));
 });
 
-describe("decodeStoredYaml", () => {
-  const decode = (content: string): string => decodeStoredYaml(Buffer.from(content, "latin1"), "f");
+describe("decodeYaml", () => {
+  const decode = (content: string): string => decodeYaml(Buffer.from(content, "latin1"), "f");
 
   it("accepts invalid bytes in comments", () => assert.match(decode("#ö\na: b # Größe\n"), /^a: b # Gr/m));
 
   it("refuses them in values, also after a # that starts no comment", () => {
-    for (const content of ["# a\nb: größe\n", "password: pa#ß\n"])
-      assert.throws(() => decode(content), /not a text file/);
+    for (const content of [
+      "# a\nb: größe\n",
+      "password: pa#ß\n",
+      'note: "a #é"\n',
+      "content: |\n  # Größe\n",
+    ])
+      assert.throws(() => decode(content), /encoding is not UTF-8/);
   });
 });

@@ -141,18 +141,18 @@ describe("importing sample files", () => {
   }
 });
 
-it("another encoding must be named, and then applies to included files too", async (t) => {
+it("another encoding must be named for a value, and then applies to included files too", async (t) => {
   const directory = temporaryDirectory(t);
   const [main, included] = [join(directory, "dhcpd.conf"), join(directory, "included.conf")];
   writeFileSync(main, 'include "included.conf";\n');
   writeFileSync(
     included,
-    "# Größe\nhost n001 { hardware ethernet 02:00:5e:0a:00:01; fixed-address 10.0.1.11; }\n",
+    '# Größe\nhost n001 { hardware ethernet 02:00:5e:0a:00:01; fixed-address 10.0.1.11; option root-path "/größe"; }\nhost né { }\n',
     "latin1",
   );
   const refused = await provision(`import ${main} --from isc`);
   assert.equal(refused.status, 2);
-  includesAll(refused.text, [`${included} is not a text file in UTF-8`, "--encoding"]);
+  includesAll(refused.text, [`${included}:`, "encoding of a value is not UTF-8", "--encoding"]);
   for (const file of [main, included])
     includesAll((await provision(`import ${file} --from isc --encoding latin1`)).text, [n001]);
   includesAll((await provision(`import ${main} --encoding klingon`)).text, ["Expected a name such as"]);

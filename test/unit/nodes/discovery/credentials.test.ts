@@ -12,5 +12,8 @@ test("a switch's credentials may have Latin-1 in a comment, and the error for a 
     return readCredentials(file);
   };
   assert.deepEqual(await read("# Müller\ncommunity: public\n"), { community: "public" });
-  await assert.rejects(read("community: größe\n"), /snmp\.yaml is not a text file in UTF-8 \(line 1\)$/);
+  await assert.rejects(
+    read("community: größe\n"),
+    /snmp\.yaml has a value whose encoding is not UTF-8 \(line 1\)$/,
+  );
 });
