@@ -34,7 +34,7 @@ import type {
   HistoryEntryResponse,
   PlanResponse,
 } from "../../state/model/responses/changes.ts";
-import { privatePathsOf } from "../../state/model/settings/secret-files.ts";
+import { privatePathsOf, storedSecretPaths } from "../../state/model/settings/secret-files.ts";
 import type { Author, HistoryStore } from "../../state/store/history-store.ts";
 import { filesOfChange } from "../site-plan/history-files.ts";
 import { itemsOfError, skipWarning } from "../site-plan/needed-items.ts";
@@ -114,6 +114,13 @@ export class ClusterUseCases {
   /** Returns the inventory as a cluster file. */
   async export(options: { secrets: boolean }): Promise<string> {
     return writeClusterInSlices(await this.#inventory.exclusive(() => this.#inventory.describe()), options);
+  }
+
+  /** Returns the private files and the secret settings whose content an export without secrets lacks. */
+  omittedSecrets(): Promise<string[]> {
+    return this.#inventory.exclusive(async ({ directory }) =>
+      storedSecretPaths([...directory.groups(), ...directory.nodes()]),
+    );
   }
 
   /** Returns some nodes or a group as a cluster file for `edit`. @throws AppError */

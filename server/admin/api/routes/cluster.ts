@@ -29,7 +29,13 @@ export const clusterRoutes = {
       secrets: z.boolean().exactOptional().describe("Include secret values, machine IDs and SSH host keys."),
     }),
     response: clusterSchema,
-    handler: async ({ secrets = false }, { cluster }) => ({ text: await cluster.export({ secrets }) }),
+    handler: async ({ secrets = false }, { cluster }) => {
+      const [text, omitted] = await Promise.all([
+        cluster.export({ secrets }),
+        secrets ? [] : cluster.omittedSecrets(),
+      ]);
+      return { text, ...(omitted.length > 0 && { omitted }) };
+    },
   }),
   "GET /api/v1/cluster/files": jsonRoute({
     summary: "Export the applied templates, Slurm files and image definitions",

@@ -2,9 +2,9 @@ import { type Command, Option } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/errors.ts";
 import type { CliContext, Run } from "../../run.ts";
-import { writeOutput } from "../../output-file.ts";
 import { fileInventory, scriptInventory } from "./ansible-inventory.ts";
 import { isSiteDirectory } from "../../site-directory.ts";
+import { writeExport } from "./export-file.ts";
 import { writeSite } from "./export-site.ts";
 import { provided } from "../../../features/features.ts";
 
@@ -12,7 +12,9 @@ const text: CommandText = {
   summary: "export the inventory as a cluster file, as CSV or for Ansible",
   description: `Writes all groups and nodes as one YAML file, with consecutive nodes folded into ranges. The same inventory always produces the same text. Use the file with provision plan and provision apply, on this head or another.
 
-By default the content of private files is omitted, and applying the file leaves that content unchanged. --secrets includes it, along with the machine ID and SSH host key of every node. That is enough to recreate the same nodes on another head.
+By default the content of private files and the passwords are omitted. The command names them, and applying the file leaves them unchanged. --secrets includes them, along with the machine ID and SSH host key of every node. That is enough to recreate the same nodes on another head.
+
+An existing file is replaced. If it is not an unedited export, it is kept as FILE.~N~.
 
 With an empty directory, or a new name that ends in a slash, it writes cluster.yaml and the applied templates, Slurm files and image definitions.
 
@@ -47,19 +49,30 @@ export function addExport(program: Command, context: CliContext): void {
         Promise.all([head.call("GET /api/v1/cluster", { secrets }), head.call("GET /api/v1/cluster/files")]),
       );
       if (run.options.format === "yaml" && file !== undefined && file !== "-") {
-        if (file.endsWith("/") || isSiteDirectory(file))
-          return writeSite(run, file, cluster.text, stored, secrets);
+        if (file.endsWith("/") || isSiteDirectory(file)) {
+          writeSite(run, file, cluster.text, stored, secrets);
+          return reportOmitted(run, cluster.omitted);
+        }
         if (stored.files.length > 0)
           run.terminal.err(
             "provision: note: to include the applied templates, Slurm files and image definitions, export to DIRECTORY/",
           );
       }
-      const answer = run.options.format === "csv" ? { text: await asTable(cluster.text) } : cluster;
+      const answer =
+        run.options.format === "csv" ? { ...cluster, text: await asTable(cluster.text) } : cluster;
       if (file === undefined && json) run.json(answer);
       else if (file === undefined || file === "-") run.terminal.out(answer.text.replace(/\n$/, ""));
-      else writeOutput(run, file, answer.text, { isSecret: secrets });
+      else writeExport(run, file, answer.text, { isSecret: secrets });
+      if (file !== undefined || !json) reportOmitted(run, cluster.omitted);
     },
   );
+}
+
+function reportOmitted(run: Run, omitted: readonly string[] = []): void {
+  if (omitted.length > 0)
+    run.terminal.err(
+      `provision: note: without --secrets, the export lacks the content of ${omitted.join(", ")}`,
+    );
 }
 
 async function exportForAnsible(run: Run<{ secrets?: boolean }>, file = "-"): Promise<void> {
@@ -69,7 +82,7 @@ async function exportForAnsible(run: Run<{ secrets?: boolean }>, file = "-"): Pr
   );
   if (file === "-") return run.json(scriptInventory(nodes, groups));
   // Ansible reads JSON as YAML, in which a node named `no` would otherwise need quotes.
-  writeOutput(run, file, `${JSON.stringify(fileInventory(nodes, groups), undefined, 2)}\n`);
+  writeExport(run, file, `${JSON.stringify(fileInventory(nodes, groups), undefined, 2)}\n`);
 }
 
 async function asTable(cluster: string): Promise<string> {

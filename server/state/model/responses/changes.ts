@@ -118,7 +118,12 @@ export const changeResultSchema = named("ChangeResult", "The result of a change 
 });
 export type ChangeResult = z.output<typeof changeResultSchema>;
 
-export const clusterSchema = z.strictObject({ text: text.describe("The inventory as a cluster file.") });
+export const clusterSchema = z.strictObject({
+  text: text.describe("The inventory as a cluster file."),
+  omitted: texts
+    .exactOptional()
+    .describe("The private files and the secret settings whose content the text lacks, if there are any."),
+});
 
 export const siteFilesSchema = z.strictObject({
   files: z.array(siteEntrySchema).describe("The stored templates, Slurm files and image definitions."),

@@ -66,6 +66,13 @@ export function privatePathsOf(owners: readonly Owner[]): ReadonlySet<string> {
   return hidden;
 }
 
+/** Returns the hidden paths for which one of these nodes and groups has content, in order. */
+export function storedSecretPaths(owners: readonly Owner[]): string[] {
+  const hidden = privatePathsOf(owners);
+  const all = [...new Set(owners.map(({ settings }) => settings))];
+  return [...new Set(all.flatMap((settings) => [...secretsOf(settings, hidden).keys()]))].sort();
+}
+
 /** Returns the hidden paths of one node or group, which has its own settings and inherits from `lineage`. */
 export function privatePathsIn(own: Owner, lineage: Lineage): ReadonlySet<string> {
   return privatePathsOf([own, ...lineage.map(({ group }) => group)]);
