@@ -32,6 +32,7 @@ import { RunningNodes } from "../../state/model/running-nodes.ts";
 import { noPrograms, type OverlayIdentity, OverlayInputs, withoutSecrets } from "./overlay-inputs.ts";
 import { makePrograms, type Programs } from "./programs.ts";
 import { errorMessages, TrialRenderings } from "./trial-renderings.ts";
+import { unmarkedSecrets, withSecretFiles } from "./unmarked-secrets.ts";
 import { isPrivateFile } from "../../state/model/settings/secret-kinds.ts";
 
 /** The parts of the inventory from which a node's files were rendered. `own` is compared by identity. */
@@ -124,6 +125,11 @@ export class NodeFiles {
       const reason = error instanceof AppError ? errorMessages(error).join("; ") : messageOf(error);
       broken.set(path, `cannot render ${path}: ${reason}`);
     });
+    for (const [path, kind] of unmarkedSecrets(input.settings, rendered, this.#config, directory.siteFiles()))
+      broken.set(
+        path,
+        `cannot update ${path}: its template holds ${kind}; set secret to true, or to false if all users of a node may read it`,
+      );
     const files = Object.entries(input.settings.files ?? {}).filter(([path]) => !broken.has(path));
     const settings =
       broken.size === 0 ? input.settings : { ...input.settings, files: Object.fromEntries(files) };
@@ -159,7 +165,10 @@ export class NodeFiles {
       throw fileError(error, input.settings.files?.[path]);
     });
     const contributed = contributedFiles(await this.#sourcesFor(input), node, directory).files;
-    return overlayFiles(this.#templates, { ...input, rendered, contributed }, this.#common);
+    // A node that boots has no former version to keep.
+    const secrets = unmarkedSecrets(input.settings, rendered, this.#config, directory.siteFiles());
+    const settings = withSecretFiles(input.settings, [...secrets.keys()]);
+    return overlayFiles(this.#templates, { ...input, settings, rendered, contributed }, this.#common);
   }
 
   async #sourcesFor({ settings, image }: OverlayInput): Promise<FileSource[]> {

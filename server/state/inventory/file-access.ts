@@ -153,15 +153,21 @@ export function secretMarker(
   };
 }
 
-/** Returns the well-known secrets that all users of these nodes can read, although no entry states that. */
-export function readableSecrets(directory: Directory): { path: string; kind: string; nodes: string[] }[] {
+/**
+ * Returns the well-known secrets whose entries let all users of these nodes read them, and do not set `secret`.
+ * `isReported` selects among those entries.
+ */
+export function readableSecrets(
+  directory: Directory,
+  isReported: (file: NodeFile) => boolean = ({ mode }) => mode === undefined,
+): { path: string; kind: string; nodes: string[] }[] {
   const secretIn = secretFinder(directory.siteFiles());
   const found = new Map<string, { path: string; kind: string; nodes: string[] }>();
   for (const [files, nodes] of Map.groupBy(directory.nodes(), (node) => filesOf(node, directory)))
     for (const [path, file] of Object.entries(files)) {
-      if (file.mode !== undefined || !isOpen(path, file)) continue;
+      if (!isOpen(path, file)) continue;
       const kind = secretIn(path, file);
-      if (kind === undefined) continue;
+      if (kind === undefined || !isReported(file)) continue;
       for (const { name } of nodes) found.getOrInsert(path, { path, kind, nodes: [] }).nodes.push(name);
     }
   return [...found.values()];

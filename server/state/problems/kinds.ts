@@ -217,9 +217,10 @@ export const headKinds = {
     check: "shared space",
   },
   "readable-secret": {
-    meaning: "All users of some nodes can read a stored key or password, and its entry does not state that",
+    meaning:
+      "A file of some nodes holds a key or password, and its entry does not state whether all users may read it",
     remedy:
-      "set files.PATH.secret=true where the content is set, with owner if a service does not read it as root; or state its mode",
+      "set files.PATH.secret=true where the content is set, with owner if a service does not read it as root; or set secret=false",
     level: "notice",
     check: "private files",
   },
