@@ -1,58 +1,34 @@
 import { readFileSync, realpathSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
-import { decodeStoredYaml } from "../base/lib/decode-text.ts";
+import { decodeYaml } from "../base/lib/decode-yaml.ts";
 import { messageOf, orUndefined, type ValidationError } from "../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../base/lib/limits.ts";
 import { definitionErrors } from "../nodes/image/definition-errors.ts";
 import { contentError, contentUnavailable } from "../state/inventory/file/source-content.ts";
-import {
-  bytesOf,
-  itemOf,
-  kindOf,
-  type SiteEntry,
-  siteFilesOf,
-  storedNames,
-} from "../state/model/site-files.ts";
+import { bytesOf, itemOf, kindOf, type SentEntry, siteFilesOf } from "../state/model/site-files.ts";
+import type { CheckoutAccess } from "../state/site-files/checkout-access.ts";
 import { type Listed, listEntries, withContent } from "../state/site-files/listing.ts";
 import { pathErrors } from "../state/site-files/tree.ts";
-import { stricterThan } from "../state/site-files/private-files.ts";
-import { withSlurmPrivacy } from "./slurm-privacy.ts";
+import { withPrivacy } from "./entry-privacy.ts";
 
-type Found = { entries: SiteEntry[]; errors: ValidationError[]; warnings: string[] };
+type Found = { entries: SentEntry[]; errors: ValidationError[]; warnings: string[] };
 
 /**
  * Reads the templates, Slurm's files and the image definitions of a site, whose real path is `directory`.
  * It never leaves that directory, because root may apply a checkout that other people have written.
+ * `access` must have the site's other files, and gets these too.
  */
-export function readSiteEntries(directory: string, names: readonly string[] = storedNames): Found {
+export function readSiteEntries(directory: string, names: readonly string[], access: CheckoutAccess): Found {
   const found: Found = { entries: [], errors: [], warnings: [] };
   const onError = (source: string, error: unknown): void =>
     void found.errors.push({ source, path: [], message: messageOf(error) });
-  const checkLink = (place: string): void => {
-    const target = realpathSync(place);
-    if (/^\.\.(?:\/|$)/.test(relative(directory, target)))
-      throw new Error("is a link that leads out of the site's directory");
-  };
-  const listed = names.flatMap((name) => [
-    ...listEntries(join(directory, name), name, { checkLink, onError }),
-  ]);
-  const isStricter = stricterThan(join(directory, "cluster.yaml"), directory);
-  // A build compares a definition's files with its image.yaml, which can be less strict, as it is after `export --secrets`.
-  const isStricterInImage = (path: string, place: string, mode: number): boolean => {
-    const top = join(directory, itemOf(path));
-    return place.startsWith(`${top}/`) && stricterThan(join(top, "image.yaml"), top)(place, mode);
-  };
-  for (const each of storable(directory, listed, found)) {
+  for (const each of storable(directory, listSite(directory, names, access, onError), found)) {
     const { path } = each.entry;
     try {
       const entry = withContent(each);
       const error = contentError(path, bytesOf(entry));
-      const isPrivate =
-        each.file !== undefined &&
-        (isStricter(each.file.place, each.file.mode) ||
-          isStricterInImage(path, each.file.place, each.file.mode));
       if (error === undefined)
-        found.entries.push(withSlurmPrivacy(entry, directory, isPrivate, found.warnings));
+        found.entries.push(withPrivacy(entry, each.file, { directory, access, warnings: found.warnings }));
       else {
         const source = error.line === undefined ? path : `${path}:${error.line}`;
         const message = error.message.replace(`${source} `, "");
@@ -73,6 +49,25 @@ export function readSiteEntries(directory: string, names: readonly string[] = st
     ...found,
     entries: found.entries.filter(({ path }) => !misplaced.some(({ source }) => source === path)),
   };
+}
+
+/** Lists the given parts of a site, and adds their files to `access`. */
+export function listSite(
+  directory: string,
+  names: readonly string[],
+  access: CheckoutAccess,
+  onError: (source: string, error: unknown) => void = () => undefined,
+): Listed[] {
+  const checkLink = (place: string): void => {
+    const target = realpathSync(place);
+    if (/^\.\.(?:\/|$)/.test(relative(directory, target)))
+      throw new Error("is a link that leads out of the site's directory");
+  };
+  const listed = names.flatMap((name) => [
+    ...listEntries(join(directory, name), name, { checkLink, onError }),
+  ]);
+  for (const { file } of listed) if (file !== undefined) access.add(file);
+  return listed;
 }
 
 /** Leaves out the largest image definitions until the rest is within the limits. Those are still parsed, and can be built from the directory. */
@@ -116,7 +111,7 @@ function limitError(bytes: number, files: number): string | undefined {
 
 /** A relative path to a container image, or to a key outside images.d, would lead nowhere from a stored definition. */
 function layoutError(definition: string): string | undefined {
-  const text = orUndefined(() => decodeStoredYaml(readFileSync(definition), definition)) ?? "";
+  const text = orUndefined(() => decodeYaml(readFileSync(definition), definition)) ?? "";
   const directory = dirname(definition);
   for (const [, key = ""] of text.matchAll(/^[^#\n]*\bkey["']?:[ \t]*["']?([^\s"',}/][^\s"',}]*)/gm)) {
     const place = orUndefined(() =>

@@ -6,8 +6,8 @@ import { exceedsLimit } from "../base/lib/limits.ts";
 import { sourceLimitError } from "../state/inventory/file/file-references.ts";
 import { maxContentLength } from "../state/model/settings/file-content.ts";
 import type { SourceFile } from "../state/model/source-file.ts";
+import type { CheckoutAccess, LocalFile } from "../state/site-files/checkout-access.ts";
 import { withoutLeftovers } from "../state/site-files/leftover-files.ts";
-import { stricterThan } from "../state/site-files/private-files.ts";
 
 const reasons: Readonly<Record<string, string>> = {
   ENOENT: "no such file or directory",
@@ -21,18 +21,26 @@ const reasons: Readonly<Record<string, string>> = {
  * a checkout that other people have written.
  */
 export class SourceReader {
-  readonly files: SourceFile[] = [];
   /** True after a limit on all files has been exceeded. */
   isFull = false;
   readonly #directory: string | undefined;
   readonly #known = new Set<string>();
-  readonly #isPrivate: ReturnType<typeof stricterThan> | undefined;
+  readonly #files: { source: SourceFile; local?: LocalFile }[] = [];
   #bytes = 0;
 
-  /** `directory` is the real path of the directory of `clusterFile`. It is undefined if the cluster file comes from a pipe. */
-  constructor(directory: string | undefined, clusterFile: string) {
+  /** `directory` is the real path of the directory of the cluster file. It is undefined if that comes from a pipe. */
+  constructor(directory: string | undefined) {
     this.#directory = directory;
-    this.#isPrivate = directory === undefined ? undefined : stricterThan(clusterFile, directory);
+  }
+
+  /** Returns the files with what their permissions show. `access` must have the site's other files, and gets these too. */
+  files(access: CheckoutAccess): SourceFile[] {
+    for (const { local } of this.#files) if (local !== undefined) access.add(local);
+    return this.#files.map(({ source, local }) => ({
+      ...source,
+      ...(local && access.isStricter(local) && { private: true }),
+      ...(local && access.isOwnerOnly(local) && { ownerOnly: true }),
+    }));
   }
 
   /** Reads a file or a whole directory, unless that has been done. @throws Error with a message for the user */
@@ -46,9 +54,9 @@ export class SourceReader {
     const place = reading(from, () => realpathSync(resolve(directory, from)));
     if (/^\.\.(?:\/|$)/.test(relative(directory, place)))
       throw new Error(`${from} leads out of the directory of the cluster file`);
-    const before = this.files.length;
+    const before = this.#files.length;
     this.#visit(from, place, "");
-    if (this.files.length === before) throw new Error(`the directory ${from} has no files`);
+    if (this.#files.length === before) throw new Error(`the directory ${from} has no files`);
     this.#known.add(from);
   }
 
@@ -62,32 +70,23 @@ export class SourceReader {
       for (const inside of withoutLeftovers(names).sort()) this.#visit(from, top, join(path, inside));
     } else if (stats.isSymbolicLink()) {
       this.#count(0);
-      this.files.push({
-        from,
-        path,
-        link: decodeFileName(
-          reading(name, () => readlinkSync(place, "buffer")),
-          name,
-        ),
-      });
+      const target = reading(name, () => readlinkSync(place, "buffer"));
+      this.#files.push({ source: { from, path, link: decodeFileName(target, name) } });
     } else if (stats.isFile()) {
       if (stats.size > maxContentLength)
         throw new Error(`${name} ${exceedsLimit(maxContentLength, "bytes")}`);
       this.#count(stats.size);
       const base64 = reading(name, () => readFileSync(place, "base64"));
-      this.files.push({
-        from,
-        path,
-        base64,
-        ...((stats.mode & 0o100) !== 0 && { executable: true }),
-        ...(this.#isPrivate?.(place, stats.mode) === true && { private: true }),
+      this.#files.push({
+        source: { from, path, base64, ...((stats.mode & 0o100) !== 0 && { executable: true }) },
+        local: { place, mode: stats.mode },
       });
     } else throw new Error(`${name} is not a regular file, a directory or a symbolic link`);
   }
 
   #count(bytes: number): void {
     this.#bytes += bytes;
-    const error = sourceLimitError(this.files.length + 1, this.#bytes);
+    const error = sourceLimitError(this.#files.length + 1, this.#bytes);
     this.isFull = error !== undefined;
     if (error !== undefined) throw new Error(error);
   }

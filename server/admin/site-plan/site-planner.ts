@@ -23,6 +23,7 @@ import { type Proposal, proposeFiles, type WantedFiles } from "../../state/site-
 import { affectedItems, itemsOfError, neededItems, slurmNames } from "./needed-items.ts";
 import { type Build, pendingBuilds } from "./builds.ts";
 import { contentErrors, layoutErrors } from "./file-errors.ts";
+import { entriesToStore, withoutOwnerOnlyTexts } from "./local-modes.ts";
 import { isSecretEntry, shownChange, templateUses, withoutPasswords } from "./shown-changes.ts";
 import type { Hooks } from "../../features/hooks.ts";
 
@@ -75,12 +76,16 @@ export class SitePlanner {
   /** @throws AppError("invalid") if the files have invalid paths or exceed a limit */
   propose(wanted: WantedFiles | undefined, skipped: readonly string[] = []): Proposal {
     const { config, directory } = this.#deps;
-    if (wanted !== undefined && "entries" in wanted) {
-      const kept = wanted.merge ? directory.siteFiles().values() : [];
-      const errors = layoutErrors(new Map([...siteFilesOf(kept), ...siteFilesOf(wanted.entries)]));
-      if (errors.length > 0) throw siteError(errors);
-    }
-    return proposeFiles(directory.siteFiles(), wanted, (item) => readOwnItem(config, item), skipped);
+    const proposalFor = (files: WantedFiles | undefined): Proposal =>
+      proposeFiles(directory.siteFiles(), files, (item) => readOwnItem(config, item), skipped);
+    if (wanted === undefined || "former" in wanted) return proposalFor(wanted);
+    const kept = wanted.merge ? directory.siteFiles().values() : [];
+    const errors = layoutErrors(new Map([...siteFilesOf(kept), ...siteFilesOf(wanted.entries)]));
+    if (errors.length > 0) throw siteError(errors);
+    return {
+      ...proposalFor({ ...wanted, entries: entriesToStore(wanted.entries, directory) }),
+      ownerOnly: new Set(wanted.entries.flatMap(({ path, ownerOnly }) => (ownerOnly === true ? path : []))),
+    };
   }
 
   /**
@@ -168,7 +173,7 @@ export class SitePlanner {
   complete(
     answer: PlanResponse,
     target: Target,
-    { changes, overridden }: Proposal,
+    { changes, overridden, ownerOnly = new Set() }: Proposal,
     review: SiteReview,
   ): PlanResponse {
     const directories = changes.length === 0 ? [] : [this.#deps.directory, target.directory];
@@ -191,13 +196,14 @@ export class SitePlanner {
         readOwnItem(config, itemOf(path)) === undefined;
       return { ...shownChange(change, uses), ...(inUse && { inUse }) };
     });
-    return {
+    const completed = {
       ...answer,
       ...(changes.length > 0 && { siteFiles }),
       ...(overridden.length > 0 && { overriddenEdits: overridden.map(({ place }) => place) }),
       ...(warnings.length > 0 && { warnings }),
       ...(remaining.length > 0 && { remaining }),
     };
+    return withoutOwnerOnlyTexts(completed, target, ownerOnly);
   }
 
   #remaining({ reboots }: PlanResponse, { builds, rebuilt }: SiteReview): RemainingStep[] {

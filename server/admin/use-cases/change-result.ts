@@ -80,6 +80,8 @@ async function describeChange(
 function linesWithDiffs(change: Change, directory: Directory, effects: ShownChange): string[] {
   const saved = [...change.savedGroups, ...change.updated].map(({ after }) => after);
   const owners = [...directory.groups(), ...directory.nodes(), ...change.added, ...saved];
-  const differences = differencesOf(change, privatePathsOf(owners));
+  // A public file can be renewed from a local file that other users cannot read.
+  const suspected = new Set(change.suspects?.map(({ path }) => path));
+  const differences = differencesOf(change, privatePathsOf(owners).union(suspected));
   return planLines({ ...differences, ...effects }, new FileDiffs());
 }

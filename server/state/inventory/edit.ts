@@ -145,7 +145,11 @@ function membersWithContents(
 
 /** Returns the files of a request whose local source suggests that they are private. */
 export function suspectsOf({ privateFiles = [] }: CommonFields): Suspect[] {
-  return privateFiles.map((path) => ({ path, reason: "other users cannot read the local file" }));
+  return privateFiles.map((path) => ({
+    path,
+    reason: "other users cannot read the local file",
+    isByMode: true,
+  }));
 }
 
 export function validateGroupNames(

@@ -26,6 +26,8 @@ export type Target = Change &
     directory: LiveDirectory;
     /** Files whose text is never shown. */
     secret: ReadonlySet<string>;
+    /** The files whose text is not shown only because of the permissions of their sources. */
+    ownerOnly?: ReadonlySet<string>;
     /** Names of the new nodes whose address was chosen by the plan. */
     chosenAddresses: ReadonlySet<string>;
   };
@@ -80,13 +82,17 @@ export async function planTarget(
   const chosenAddresses = new Set(
     named.flatMap(({ desired, before }) => ((desired.ip ?? before?.ip) === undefined ? [desired.name] : [])),
   );
-  const target = targetOf({ groups, nodes, matches, secret, chosenAddresses, view });
+  const ownerOnly = new Set(described.ownerOnly);
+  const target = targetOf({ groups, nodes, matches, secret: secret.union(ownerOnly), chosenAddresses, view });
   target.directory.applySiteFiles(siteFiles);
   target.siteFiles = siteFileUpdates(directory.siteFiles(), siteFiles);
   await pollSockets();
   for (const { desired, before } of matches) checkIdentity(desired, before, errors.report);
   const services = planServices(described, { stored: directory, proposed: target.directory }, errors.report);
-  return { target: { ...target, ...services, suspects: described.suspects }, errors: errors.list() };
+  return {
+    target: { ...target, ...services, suspects: described.suspects, ownerOnly },
+    errors: errors.list(),
+  };
 }
 
 type Entries = { groups: readonly Group[]; matches: readonly Match[] };

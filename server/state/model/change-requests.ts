@@ -98,7 +98,7 @@ const commonFields = {
   privateFiles: list(text)
     .exactOptional()
     .describe(
-      "The paths in `files` whose content comes from a file that other users cannot read. The request fails if all users of a node could read one that does not set `secret`.",
+      "The paths in `files` whose content comes from a file that other users cannot read. The request fails if all users of a node could read one that does not set `secret` and is not public already.",
     ),
   dryRun: flag,
 };

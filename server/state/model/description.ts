@@ -12,6 +12,8 @@ export type Description = {
   /** If absent, the stored files are kept. */
   siteFiles?: SiteFiles;
   suspects?: readonly Suspect[];
+  /** The paths on the nodes whose content comes from a local file that only its owner can read. */
+  ownerOnly?: readonly string[];
   /** True if the input includes secrets. Otherwise, a secret file that has no content in the input keeps its stored content. */
   hasSecrets?: true;
   /** True if this is an earlier state of the same inventory, as in a rollback. */
@@ -22,8 +24,11 @@ export type Description = {
   keepsServices?: true;
 };
 
-/** A file whose source suggests that it is private. Without `content`, this applies to any new content at the path. */
-export type Suspect = { path: string; content?: FileContent; reason: string };
+/**
+ * A file whose source suggests that it is private. Without `content`, this applies to any new content at the path.
+ * `isByMode` is set if only the permissions of the local file suggest it.
+ */
+export type Suspect = { path: string; content?: FileContent; reason: string; isByMode?: true };
 
 export type DescribedNode = Omit<ClusterNode, "id" | "ip" | "machineId" | "sshPublicKey" | "addedAtMs"> & {
   /** If absent, the node keeps its address. A new node gets the lowest free address. */

@@ -111,7 +111,7 @@ export function isFileContent({ path, before, after }: ValueChange): boolean {
   return nodeFileOf(path) !== undefined && isContent(before) && isContent(after);
 }
 
-function nodeFileOf(valuePath: string): string | undefined {
+export function nodeFileOf(valuePath: string): string | undefined {
   return /^settings\.files\.(.+)\.content$/s.exec(valuePath)?.[1];
 }
 

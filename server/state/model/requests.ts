@@ -4,7 +4,7 @@ import { priorityNames } from "./node-log.ts";
 import { powerChanges } from "./power.ts";
 import { bmcMoved, dryRun, flag, optionalText, text } from "./request-fields.ts";
 import { sourceFileSchema } from "./source-file.ts";
-import { siteEntrySchema } from "./site-files.ts";
+import { sentEntrySchema } from "./site-files.ts";
 
 // The requests that change nodes and groups are in change-requests.ts.
 
@@ -53,7 +53,7 @@ export const planRequestSchema = z.strictObject({
     .exactOptional()
     .describe("The files that the `from` fields name. The head reads no file of its own for them."),
   siteFiles: z
-    .array(siteEntrySchema)
+    .array(sentEntrySchema)
     .max(limits.sourceFiles)
     .exactOptional()
     .describe(

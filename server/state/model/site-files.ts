@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { text } from "./request-fields.ts";
 import { slurmSiteFiles } from "./slurm-files.ts";
+import { ownerOnly } from "./source-file.ts";
 
 export const siteEntrySchema = z.strictObject({
   path: text.describe("The path in the site's directory, such as `templates/motd.hbs` or `slurm.conf`."),
@@ -12,6 +13,17 @@ export const siteEntrySchema = z.strictObject({
 
 /** A template, one of Slurm's files, or a part of an image definition. */
 export type SiteEntry = z.output<typeof siteEntrySchema>;
+
+export const sentEntrySchema = siteEntrySchema.extend({
+  unlessPublic: z
+    .boolean()
+    .exactOptional()
+    .describe("Whether `private` is ignored if the stored file at this path is public."),
+  ownerOnly,
+});
+
+/** An entry as a client sends it, with what the permissions of its local file show. */
+export type SentEntry = z.output<typeof sentEntrySchema>;
 
 /**
  * `overrides` identifies the one version of the head's own file that the entry takes precedence over.

@@ -1,6 +1,11 @@
 import { z } from "zod";
 import { text } from "./request-fields.ts";
 
+export const ownerOnly = z
+  .boolean()
+  .exactOptional()
+  .describe("Whether only its owner can read the local file. The plan then does not show its content.");
+
 export const sourceFileSchema = z.strictObject({
   from: text.describe("The value of a `from` field, as it is written in the cluster file."),
   path: text.describe("The path within that directory, or an empty string if `from` names a file."),
@@ -10,8 +15,9 @@ export const sourceFileSchema = z.strictObject({
     .boolean()
     .exactOptional()
     .describe(
-      "Whether fewer users can read the file than the cluster file. Its entry must then set `secret` or `mode`.",
+      "Whether fewer users can read the file than another file of the site. Unless its path on the nodes is public already, its entry must then set `secret` or `mode`.",
     ),
+  ownerOnly,
   link: text.exactOptional().describe("The target of a symbolic link."),
 });
 

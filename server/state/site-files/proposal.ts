@@ -4,6 +4,7 @@ import {
   isPartOf,
   itemOf,
   keepsMode,
+  type SentEntry,
   type SiteEntry,
   type SiteFiles,
   siteFilesOf,
@@ -13,7 +14,7 @@ import { digestOf, itemsOf, outranks, type OwnItem } from "./own-files.ts";
 
 /** The files of a directory, or for a rollback the former value of each path that has changed since. */
 export type WantedFiles =
-  | { entries: readonly SiteEntry[]; merge: boolean; unread?: readonly ValidationError[] }
+  | { entries: readonly SentEntry[]; merge: boolean; unread?: readonly ValidationError[] }
   | { former: ReadonlyMap<string, StoredEntry | undefined> };
 
 export type EntryChange = { path: string; before: SiteEntry | undefined; after: SiteEntry | undefined };
@@ -28,6 +29,8 @@ export type Proposal = {
   /** The head's local files that are in use, differ from the site's, and would be overridden. */
   overridden: (OwnItem & { item: string })[];
   warnings: string[];
+  /** The paths whose local files only their owner can read. */
+  ownerOnly?: ReadonlySet<string>;
 };
 
 /** Decides what to store, and which of the head's local files that overrides. The `skipped` items and directories stay as they are. */

@@ -385,7 +385,7 @@ test("a strict umask does not hide Slurm's configuration and scripts from users"
   );
 });
 
-test("one of Slurm's standard files stays private if it is stricter than the cluster file", async (t) => {
+test("one of Slurm's standard files stays private if it is stricter than the site's other files", async (t) => {
   const { site } = scene(t);
   writeSiteFiles(site, { ...siteVersion(1), "cgroup.conf": "", "job_submit.lua": "" });
   chmodSync(join(site, "job_submit.lua"), 0o600);

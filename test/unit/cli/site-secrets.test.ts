@@ -85,7 +85,7 @@ test("a copy of a secret needs an explicit mark", async (t) => {
   assert.equal(await check(t, withFiles(marked), unrelated), "");
 });
 
-test("a file is refused only if it is stricter than the cluster file", async (t) => {
+test("a file is refused only if it is stricter than another file of the site", async (t) => {
   const files = { "etc/a": "a", "etc/b": "b", "etc/own/c": "c" };
   const errors = (modes, umask = 0o022, entries = "") => check(t, withFiles(entries), files, modes, umask);
   for (const umask of [0o002, 0o027, 0o077]) assert.equal(await errors({}, umask), "");
@@ -98,7 +98,11 @@ test("a file is refused only if it is stricter than the cluster file", async (t)
       assert.equal(await errors(modes, 0o022, `/etc/own/c: {${fields}}`), "");
   }
   assert.match(await errors({ "etc/a": 0o600 }, 0o027), /^.* etc\/a has stricter permissions.*$/);
-  assert.equal(await errors({ "etc/a": 0o600, "cluster.yaml": 0o600 }), "");
+  assert.match(await errors({ "etc/a": 0o600, "cluster.yaml": 0o600 }), /^.* etc\/a has stricter.*chmod$/);
+  assert.equal(await errors({ "cluster.yaml": 0o600 }), "");
+  // A pull under the umask 022 has written these files.
+  const pulled = { "cluster.yaml": 0o644, "etc/a": 0o644, "etc/b": 0o644, "etc/own/c": 0o644 };
+  assert.equal(await errors(pulled, 0o027), "");
 });
 
 test("a mode stands in for the mark only if no node gets a public one", async (t) => {
@@ -116,7 +120,7 @@ test("no diff shows a file with a private mode", async (t) => {
   const site = join(directory, "site");
   const write = (files: string) =>
     writeSiteFiles(site, { "cluster.yaml": `version: 1\ngroups: {compute: {}}\n${withFiles(files)}` });
-  writeSiteFiles(site, { "etc/db": `user\n${password}\n` }, 0o600);
+  writeSiteFiles(site, { "etc/db": `user\n${password}\n` });
   assert.match((await run("plan", write("/etc/db: {secret: false}"))).stdout, /Plum/);
   for (const words of [
     ["apply", write('/etc/db: {mode: "0600"}')],

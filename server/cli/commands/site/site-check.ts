@@ -7,12 +7,13 @@ import { AppError, formatError, limitErrors, type ValidationError } from "../../
 import { clipped } from "../../../base/lib/limits.ts";
 import type { Config } from "../../../state/config/config.ts";
 import { loadConfig } from "../../../state/config/load.ts";
+import { CheckoutAccess } from "../../../state/site-files/checkout-access.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/errors.ts";
 import type { CliContext } from "../../run.ts";
 import { isSiteDirectory, namesToStore, readSources } from "../../site-directory.ts";
 import { readSiteEntries } from "../../site-entries.ts";
-import { readTextFile } from "../../text-file.ts";
+import { readClusterFile } from "../../text-file.ts";
 
 const text: CommandText = {
   summary: "check a site's directory without a head, for example in CI",
@@ -73,13 +74,18 @@ export function addSiteCheck(program: Command, context: CliContext): void {
 }
 
 async function readCheckout(file: string): Promise<Checkout> {
-  const content = await readTextFile(file);
+  const content = await readClusterFile(file);
   const directory = realpathSync(dirname(file));
-  const { sources, errors } = await readSources(content, file, basename(file));
+  const {
+    sources,
+    errors,
+    access = new CheckoutAccess(directory),
+  } = await readSources(content, file, { shownAs: basename(file), isWholeSite: true });
   const warnings: string[] = [];
   const found = readSiteEntries(
     directory,
     namesToStore(sources, (warning) => warnings.push(warning)),
+    access,
   );
   return {
     entries: found.entries,

@@ -53,7 +53,7 @@ export type VagrantSite = {
   directory: string;
   /** The names in the directory that must not be applied. */
   excluded: readonly string[];
-  /** The octal mode of the cluster file, by which `apply` recognizes the private files beside it. */
+  /** The octal mode of the cluster file, which `apply` compares with those of the files beside it. */
   fileMode: string;
   /** Changes with any applied file other than the cluster file. */
   digest: string;

@@ -29,13 +29,17 @@ export function copyEditScripts(shared: string, manager: PackageManager): void {
   copyFileSync(aptMirrorsScript, path.join(shared, path.basename(aptMirrorsScript)));
 }
 
-/** Creates `shared` with images/edit.sh and the files that it reads. */
+/**
+ * Creates `shared` with images/edit.sh and the files that it reads. `currentRoot` is the tree of the image's current version.
+ * Returns the files of the definition that only root may read.
+ */
 export function writeDeriveInputs(
   shared: string,
   name: string,
   definition: DerivedDefinition,
   manager: PackageManager,
-): void {
+  currentRoot?: string,
+): string[] {
   const { directory, files, script, addedFiles = {} } = definition;
   const write = (file: string, content: string | Buffer): void => {
     mkdirSync(path.dirname(path.join(shared, file)), { recursive: true });
@@ -78,10 +82,17 @@ export function writeDeriveInputs(
     }
   }
   normalizeModes(shared);
-  for (const name of directory === undefined ? [] : privateFilesOf(directory)) {
+  if (directory === undefined) return [];
+  const installed =
+    files !== undefined && currentRoot !== undefined
+      ? { files: realEntry(directory, files), root: currentRoot }
+      : undefined;
+  const privateFiles = privateFilesOf(directory, installed);
+  for (const name of privateFiles) {
     const place = path.join(shared, "definition", name);
     chmodSync(place, lstatSync(place).mode & 0o700);
   }
+  return privateFiles;
 }
 
 /** Returns the path of an entry relative to the definition's directory, without symbolic links. */

@@ -17,7 +17,7 @@ import { mirrorFailure } from "../mirrors/mirror-failure.ts";
 import { shareMirrors, withoutPasswords } from "../mirrors/mirror-files.ts";
 import { packageManagerOf } from "../packages.ts";
 import { createEditProgressReader } from "../progress.ts";
-import { privateFilesOf } from "./private-files.ts";
+import { createImageCatalog } from "../versions.ts";
 
 /** One run of images/edit.sh, which describes the modes. */
 export type Edit = {
@@ -46,10 +46,15 @@ export async function editTree(
   const root = path.join(workspace, versionFiles.root);
   const shared = path.join(workspace, ".shared");
   const addedFiles = await keepAddedFiles(path.join(store, name), definition.addedFiles);
-  writeDeriveInputs(shared, name, { ...definition, addedFiles }, packageManagerOf(root));
-  const kept =
-    mode === "install" || definition.directory === undefined ? [] : privateFilesOf(definition.directory);
-  if (kept.length > 0)
+  const currentRoot = createImageCatalog(store).find(name)?.root;
+  const kept = writeDeriveInputs(
+    shared,
+    name,
+    { ...definition, addedFiles },
+    packageManagerOf(root),
+    currentRoot,
+  );
+  if (mode !== "install" && kept.length > 0)
     options.onNote?.(`only root can read these private files of the definition: ${pathsText(kept)}`);
   if (upgrades) writeFileSync(path.join(shared, "upgrade"), "");
   const mirrors = shareMirrors(root, shared, options.mirrors);

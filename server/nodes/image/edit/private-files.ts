@@ -1,24 +1,44 @@
-import { lstatSync, readFileSync, realpathSync } from "node:fs";
+import { lstatSync, readFileSync, realpathSync, statSync } from "node:fs";
 import path from "node:path";
 import { contentOf, maxContentLength } from "../../../state/model/settings/file-content.ts";
-import { isPrivateFile } from "../../../state/model/settings/secret-kinds.ts";
-import { stricterThan } from "../../../state/site-files/private-files.ts";
-import { definitionFile } from "../definition.ts";
+import { isPrivateFile, mayHoldCredential } from "../../../state/model/settings/secret-kinds.ts";
+import { CheckoutAccess } from "../../../state/site-files/checkout-access.ts";
+import { resolveInside } from "../foreign-tree.ts";
 import { entriesBelow } from "../walk.ts";
 
 /** apt reads these as an unprivileged user. */
 const repositoryFile =
   /\.deb$|(?:^|\/)(?:Packages|Release|InRelease)(?:\.\w+)?$|\/apt\/(?:keyrings|trusted\.gpg\.d)\//;
 
-/** Returns the files of a definition that only root may read in the image: the well-known secrets, and those stricter than image.yaml. */
-export function privateFilesOf(directory: string): string[] {
+/** `files` is the definition's subdirectory that is copied to `/`, and `root` is the tree of the image's current version. */
+export type Installed = { files: string; root: string };
+
+/**
+ * Returns the files of a definition that only root may read in the image: the well-known secrets, and those that fewer users can read
+ * than another file of the definition. A pull under the umask 027 does not hide a file that is `installed` for all users.
+ */
+export function privateFilesOf(directory: string, installed?: Installed): string[] {
   const top = realpathSync(directory);
-  const isStricter = stricterThan(path.join(top, definitionFile), top);
-  return entriesBelow(top).flatMap(({ name }) => {
-    const file = path.join(top, name);
-    const status = lstatSync(file);
-    if (!status.isFile() || repositoryFile.test(name)) return [];
-    const content = status.size > maxContentLength ? undefined : contentOf(readFileSync(file));
-    return isStricter(file, status.mode) || isPrivateFile(name, { content }) ? name : [];
+  const files = entriesBelow(top).flatMap(({ name }) => {
+    const place = path.join(top, name);
+    const status = lstatSync(place);
+    const { mode, size } = status;
+    return status.isFile() && !repositoryFile.test(name) ? { name, place, mode, size } : [];
   });
+  const access = new CheckoutAccess(top);
+  for (const file of files) access.add(file);
+  return files.flatMap((file) => {
+    const { name, place, size } = file;
+    const bytes = size > maxContentLength ? undefined : readFileSync(place);
+    if (isPrivateFile(name, { content: bytes && contentOf(bytes) })) return name;
+    if (!access.isStricter(file)) return [];
+    if (installed === undefined || access.isOwnerOnly(file)) return name;
+    return isPublicIn(installed, name) && !mayHoldCredential(bytes?.toString() ?? "") ? [] : name;
+  });
+}
+
+function isPublicIn({ files, root }: Installed, name: string): boolean {
+  const inImage = path.relative(files, name);
+  const place = inImage.startsWith("../") ? undefined : resolveInside(root, `/${inImage}`);
+  return place !== undefined && (statSync(place).mode & 0o004) !== 0;
 }

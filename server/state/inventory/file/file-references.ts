@@ -17,7 +17,7 @@ type Fields = Readonly<Record<string, unknown>>;
 type FileReference = { path: readonly string[]; from: string; isSecret: boolean };
 
 /** A file of a node or group. `fields` is what the cluster file sets for it, and `source` supplies the content. */
-type Entry = { fields: unknown; source?: SourceFile; hasOwnMode?: boolean };
+type Entry = { fields: unknown; source?: SourceFile; hasOwnMode?: boolean; hasOwnMark?: boolean };
 
 /** A referenced file whose own entry sets neither `secret` nor `mode`. `name` is its path in the checkout, and `path` that on a node. */
 type UnmarkedFile = { name: string; path: string; content: FileContent; isPrivate: boolean };
@@ -65,6 +65,8 @@ export function fileReferences(document: unknown): FileReference[] {
 /** Replaces the `from` fields of one cluster file with the files that the client has sent. It reads nothing itself. */
 export class FileReferences {
   readonly warnings = new Set<string>();
+  /** The paths on the nodes whose source only its owner can read. */
+  readonly ownerOnly = new Set<string>();
   readonly #sources: ReadonlyMap<string, readonly SourceFile[]>;
   readonly #unmarked: UnmarkedFile[] = [];
   readonly #secrets = new Map<string, FileContent | undefined>();
@@ -89,17 +91,17 @@ export class FileReferences {
     const marked = [...markedPathsOf([...groups, ...nodes])].map((path) => ({ path, content: undefined }));
     const sources = [...this.#secrets].map(([path, content]) => ({ path, content }));
     const namesake = namesakesAmong([...marked, ...sources]);
-    const reasonOf = ({ name, path, content, isPrivate }: UnmarkedFile): string | undefined => {
-      if (isPrivate) return "has stricter permissions than the cluster file";
+    const reasonOf = ({ name, path, content }: UnmarkedFile): string | undefined => {
       if (isSecretName(name)) return `holds ${secretKindOf(name, content)}`;
       const other = namesake({ path, content }) ?? namesake({ path: name, content });
       return other === undefined ? undefined : `may be a copy of the secret ${other}`;
     };
-    return this.#unmarked.flatMap((file) => {
+    return this.#unmarked.flatMap((file): Suspect[] => {
+      const { name, path, content, isPrivate } = file;
       const reason = reasonOf(file);
-      return reason === undefined
-        ? []
-        : { path: file.path, content: file.content, reason: `${file.name} ${reason}` };
+      if (reason !== undefined) return [{ path, content, reason: `${name} ${reason}` }];
+      const byMode = `${name} has stricter permissions than other files of the site`;
+      return isPrivate ? [{ path, content, reason: byMode, isByMode: true }] : [];
     });
   }
 
@@ -140,8 +142,11 @@ export class FileReferences {
       const { from, ...fields } = file;
       for (const source of this.#sourcesOf(from, fields, below(report, ["files", target]))) {
         const path = joined(target, source.path);
-        const hasOwnMode = source.path === "" && Object.hasOwn(fields, "mode");
-        files.set(path, { source, hasOwnMode, fields: combined(fieldsOf(files.get(path)?.fields), fields) });
+        files.set(path, {
+          source,
+          ...ownFieldsOf(source.path === "" ? fields : {}),
+          fields: combined(fieldsOf(files.get(path)?.fields), fields),
+        });
       }
     }
     const resolved = [...files].map(([path, entry]) => [
@@ -158,19 +163,22 @@ export class FileReferences {
     return error === undefined && this.#limitError() === undefined ? sources : [];
   }
 
-  #fileOf(path: string, { source, fields, hasOwnMode = false }: Entry, report: Report): unknown {
+  #fileOf(path: string, entry: Entry, report: Report): unknown {
+    const { source, fields, hasOwnMode = false } = entry;
     if (source === undefined) return fields;
-    const given = fieldsOf(fields);
-    if (source.link !== undefined) return { ...without(given, linkless), link: source.link };
+    const stated = fieldsOf(fields);
+    if (source.link !== undefined) return { ...without(stated, linkless), link: source.link };
     const program =
-      given["secret"] === false ? undefined : encryptionOf(Buffer.from(source.base64 ?? "", "base64"));
-    const isSecret = given["secret"] === true || this.#secretSources.has(source.from) || isSecretName(path);
+      stated["secret"] === false ? undefined : encryptionOf(Buffer.from(source.base64 ?? "", "base64"));
+    const isSecret = stated["secret"] === true || this.#secretSources.has(source.from) || isSecretName(path);
     // A node may decrypt the file itself. But git-crypt works only in Git, and ciphertext must not replace a secret in plain text.
     const isLocked =
       program === "git-crypt" || (program !== undefined && isSecret && !encryptedName.test(path));
     const content = usableContent(source, !isLocked, report);
-    if (content === undefined) return { ...given, content: noContent };
+    if (content === undefined) return { ...stated, content: noContent };
     const name = joined(source.from, source.path);
+    const given = entry.hasOwnMark === true ? stated : this.#withinConsent(stated, { name, path, content });
+    if (source.ownerOnly === true) this.ownerOnly.add(path);
     if (program !== undefined && !encryptedName.test(path))
       this.warnings.add(
         `${name} is still encrypted by ${program}; decrypt it, or set secret to false to confirm that`,
@@ -185,6 +193,18 @@ export class FileReferences {
     const needsDefault =
       (given["secret"] ?? given["mode"]) === undefined && (isSecret || isPrivateFile(path, { content }));
     return { ...given, ...(needsDefault ? { executable: true } : executableMode(given)), content };
+  }
+
+  /** Returns the fields that a file takes over from its directory. The consent for a directory was not given for a key that is saved there later. */
+  #withinConsent(fields: Fields, { name, path, content }: Omit<UnmarkedFile, "isPrivate">): Fields {
+    if (fields["secret"] !== false) return fields;
+    const kind =
+      secretKindOf(path, content) ?? (isSecretName(name) ? secretKindOf(name, content) : undefined);
+    if (kind === undefined) return fields;
+    this.warnings.add(
+      `${name} holds ${kind}, so secret: false of its directory does not apply; set secret in an entry for ${path}`,
+    );
+    return without(fields, ["secret"]);
   }
 
   /** Adds files to the totals. Returns an error for the reference that exceeds a limit first. */
@@ -245,9 +265,16 @@ function overridden(earlier: Entry | undefined, file: unknown): Entry {
   if (earlier === undefined || !isMap(file)) return { fields: file };
   const inherited = fieldsOf(earlier.fields);
   if (Object.hasOwn(file, "link")) return { fields: { ...without(inherited, linkless), ...file } };
-  const fields = combined(inherited, file);
-  if (contentFields.some((field) => Object.hasOwn(file, field))) return { fields };
-  return { ...earlier, fields, hasOwnMode: Object.hasOwn(file, "mode") };
+  if (!contentFields.some((field) => Object.hasOwn(file, field)))
+    return { ...earlier, fields: combined(inherited, file), ...ownFieldsOf(file) };
+  // The consent for a directory covers only the content of that directory.
+  return {
+    fields: combined(inherited["secret"] === false ? without(inherited, ["secret"]) : inherited, file),
+  };
+}
+
+function ownFieldsOf(fields: Fields): Pick<Entry, "hasOwnMode" | "hasOwnMark"> {
+  return { hasOwnMode: Object.hasOwn(fields, "mode"), hasOwnMark: Object.hasOwn(fields, "secret") };
 }
 
 function joined(directory: string, inside: string): string {

@@ -23,6 +23,7 @@ export type ReadMessage = Pick<Description, "groups" | "nodes" | "services"> & {
   ownErrors: number;
   warnings: readonly string[];
   suspects: readonly Suspect[];
+  ownerOnly: readonly string[];
 };
 
 /** Errors beyond these are counted, but not located. */
@@ -46,6 +47,7 @@ export async function readClusterAside(
     ownErrors,
     warnings,
     suspects,
+    ownerOnly,
   } = await readInThread({ text, file, sources, merge, found: [] });
   return {
     description: {
@@ -53,6 +55,7 @@ export async function readClusterAside(
       nodes,
       ...(services.length === 0 ? {} : { services }),
       ...(suspects.length > 0 && { suspects }),
+      ...(ownerOnly.length > 0 && { ownerOnly }),
     },
     warnings,
     check: async (found) => {

@@ -111,9 +111,14 @@ export function readCluster(
   };
   const description = { groups, nodes, ...(services.length === 0 ? {} : { services }) };
   const suspects = references.suspects(description);
+  const ownerOnly = [...references.ownerOnly];
   const warnings = [...firstErrors(yaml.unclear).map(formatError), ...references.warnings];
   return {
-    description: { ...description, ...(suspects.length > 0 && { suspects }) },
+    description: {
+      ...description,
+      ...(suspects.length > 0 && { suspects }),
+      ...(ownerOnly.length > 0 && { ownerOnly }),
+    },
     errors,
     warnings: warnings.slice(0, limits.errors),
     nodeSources: nodeReferences.sources,

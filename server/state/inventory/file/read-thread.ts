@@ -15,6 +15,7 @@ function answer({ text, file, sources, merge, found, port }: ReadRequest): void 
     ownErrors: errors.length,
     warnings,
     suspects: description.suspects ?? [],
+    ownerOnly: description.ownerOnly ?? [],
   };
   port.postMessage(message, []);
 }

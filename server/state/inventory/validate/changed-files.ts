@@ -109,32 +109,65 @@ function widened(
   const [secretIn, storedSecretIn] = [secretFinder(siteFiles), secretFinder(stored.siteFiles())];
   const originalOf = secretOriginals(stored, proposed);
   const suspectsAt = Map.groupBy(suspects, ({ path }) => path);
-  const reasonOf = ({ path, file, key, old }: ChangedFile): string | undefined => {
+  const suspectsOf = ({ path, key }: ChangedFile): Suspect[] =>
+    (suspectsAt.get(path) ?? []).filter(
+      ({ content }) => content === undefined || sourceKeyOf({ content }, siteFiles) === key,
+    );
+  const reasonOf = (each: ChangedFile): string | undefined => {
+    const { path, file, old } = each;
     const kind = secretIn(path, file);
     const replacesReadable = old && isOpen(path, old) && storedSecretIn(path, old) !== undefined;
     if (replacesReadable && file.mode !== undefined) return undefined;
     if (kind !== undefined) return `holds ${kind}`;
-    const suspect = suspectsAt
-      .get(path)
-      ?.find(({ content }) => content === undefined || sourceKeyOf({ content }, siteFiles) === key);
+    const suspect = suspectsOf(each).find(({ isByMode }) => isByMode !== true);
     if (suspect !== undefined) return suspect.reason;
     if (old?.secret === true) return "is secret now";
     const original = originalOf(file);
     if (original !== undefined) return `has the content of the secret ${original}`;
-    if (file.mode !== undefined) return undefined;
-    if (old !== undefined && isPrivateFile(path, { secret: old.secret, mode: old.mode }))
-      return "is private now";
-    const template = file.template === undefined ? undefined : siteFiles.get(templatePath(file.template));
-    return template?.private === true ? `other users cannot read ${template.path}` : undefined;
+    const isPrivate = old !== undefined && isPrivateFile(path, { secret: old.secret, mode: old.mode });
+    return isPrivate && file.mode === undefined ? "is private now" : undefined;
   };
+  const updatesPublic = publicUpdates(open, stored, proposed);
+  const reasonByMode = (each: ChangedFile): string | undefined => {
+    const { template, mode } = each.file;
+    const entry =
+      template === undefined || mode !== undefined ? undefined : siteFiles.get(templatePath(template));
+    const ofTemplate = entry?.private === true ? `other users cannot read ${entry.path}` : undefined;
+    const reason = suspectsOf(each)[0]?.reason ?? ofTemplate;
+    return reason === undefined || updatesPublic(each) ? undefined : reason;
+  };
+  const advice = "set secret to true, or to false if all users of a node may read it";
   return open.flatMap((each) => {
-    const reason = reasonOf(each);
+    const byContent = reasonOf(each);
+    const reason = byContent ?? reasonByMode(each);
     if (reason === undefined || wasOpen(each.path, each.key)) return [];
-    return {
-      ...each,
-      message: `${reason}; set secret to true, or to false if all users of a node may read it`,
-    };
+    const otherWay =
+      byContent === undefined ? "; if the permissions come from a umask, correct them with chmod" : "";
+    return { ...each, message: `${reason}; ${advice}${otherWay}` };
   });
+}
+
+/** Returns a test for the new versions of files that are public now. A node that the same change adds may get such a version too. */
+function publicUpdates(
+  changed: readonly ChangedFile[],
+  stored: Directory,
+  proposed: FileInventory,
+): (file: ChangedFile) => boolean {
+  const isPublic = (path: string, { secret, mode, content, template }: NodeFile = {}): boolean =>
+    (content ?? template) !== undefined && !isPrivateFile(path, { secret, mode });
+  const replacesPublic = ({ holders, path, old }: ChangedFile): boolean =>
+    old === undefined
+      ? holders.some((holder) => {
+          const { kind, name } = sourceOwner(holder, path, proposed);
+          const ofGroup = kind === "group" && stored.group(name) ? filesOf(memberOf(name), stored) : {};
+          return isPublic(path, ofGroup[path]);
+        })
+      : isPublic(path, old);
+  const byPath = Map.groupBy(changed, ({ path }) => path);
+  const keys = new Map<string, ReadonlySet<string>>();
+  const keysAt = (path: string): ReadonlySet<string> =>
+    new Set((byPath.get(path) ?? []).filter(replacesPublic).map(({ key }) => key));
+  return ({ path, key }) => keys.getOrInsertComputed(path, keysAt).has(key);
 }
 
 /** Returns a function that gives the path of the marked secret whose content or template an entry repeats. */

@@ -1,7 +1,7 @@
 import type { FileContent } from "./file-content.ts";
 
-/** A file is of a kind if one of the patterns matches. `base64` applies to binary files. */
-const kinds: readonly { kind: string; path?: RegExp; text?: RegExp; base64?: RegExp }[] = [
+/** A file is of a kind if one of the patterns matches. `base64` applies to binary files, and `onlyAt` restricts `text` to some paths. */
+const kinds: readonly { kind: string; path?: RegExp; text?: RegExp; onlyAt?: RegExp; base64?: RegExp }[] = [
   {
     kind: "a private key",
     text: /^(?:-----BEGIN [A-Z ]*PRIVATE KEY(?: BLOCK)?-----|AGE-SECRET-KEY-1|PrivateKey *= *[\w+/]{43}=)/m,
@@ -18,6 +18,14 @@ const kinds: readonly { kind: string; path?: RegExp; text?: RegExp; base64?: Reg
     path: /ldap\.secret$/,
     text: /^[ \t]*(?:ldap_default_authtok *=|bindpw[ \t]|StoragePass *=)[ \t]*[^\s$]/im,
   },
+  // These formats are so plain that a manual can have the same text, so the name of the file must agree.
+  { kind: "a password", onlyAt: /(?:^|\/)\.?netrc$/, text: /^(?![ \t]*#)(?:.*[ \t])?password[ \t]+\S/m },
+  { kind: "a password", onlyAt: /(?:^|\/)\.?pgpass$/, text: /^(?!#)(?:[^:\n]*:){4}\S/m },
+  { kind: "a password", onlyAt: /(?:^|\/)\.git-credentials$/, text: /:\/\/[^\s/]+@/ },
+  // These are the files of the AWS CLI, rclone and s3cmd, of gcloud, and of kubectl.
+  { kind: "cloud credentials", text: /^[ \t]*(?:aws_)?secret_(?:access_)?key[ \t]*=[ \t]*[\w+/]{40}\s*?$/m },
+  { kind: "cloud credentials", text: /"refresh_token": *"1\/\/[\w-]{20}/ },
+  { kind: "a private key", text: /^[ \t]*client-key-data: *LS0tLS1CRUdJTi/m },
 ];
 
 /** Returns what a file holds if its path or content is that of a well-known secret, such as "a private key". */
@@ -25,11 +33,16 @@ export function secretKindOf(file: string, content: FileContent): string | undef
   if (content === "") return undefined;
   const readable = textOf(content);
   return kinds.find(
-    ({ path, text, base64 }) =>
+    ({ path, text, onlyAt, base64 }) =>
       path?.test(file) === true ||
-      text?.test(readable) === true ||
+      (onlyAt?.test(file) !== false && text?.test(readable) === true) ||
       (typeof content === "object" && base64?.test(content.base64) === true),
   )?.kind;
+}
+
+/** Returns true if a text looks as if it had a password. This is only a guess, for a file whose permissions suggest the same. */
+export function mayHoldCredential(text: string): boolean {
+  return /(?:pass(?:word|wd)?|secret|token|key)["']?[ \t]*[=:]|\bBearer |:\/\/[^\s/]*@/i.test(text);
 }
 
 /** A single character in another encoding makes a text binary. A program, which may contain sample keys, has no text. */

@@ -32,6 +32,17 @@ test("a definition's private files stay private, but a strict umask hides nothin
   assert.deepEqual(modesInBuild(0o600), [0o644, 0o600, 0o644, 0o755]);
 });
 
+test("a definition's files are compared with the most readable one, and a pull does not hide a public file", (t) => {
+  const directory = writeSiteFiles(temporaryDirectory(t), { "rootfs/motd": "a" });
+  writeSiteFiles(directory, { "image.yaml": "from: base", "rootfs/license": "b" }, 0o600);
+  const pulled = { "rootfs/issue": "c", "rootfs/new": "d", "rootfs/db": "password=e" };
+  writeSiteFiles(directory, pulled, 0o640);
+  const current = writeSiteFiles(temporaryDirectory(t), { issue: "", db: "", license: "" });
+  const definition = { ...noChanges, from: "base", directory, files: "rootfs" };
+  const kept = writeDeriveInputs(join(temporaryDirectory(t), "shared"), "work", definition, "apt", current);
+  assert.deepEqual(kept.toSorted(), ["image.yaml", "rootfs/db", "rootfs/license", "rootfs/new"]);
+});
+
 test("the stored archives and build logs are closed, and what lists an image stays readable", (t) => {
   const store = temporaryDirectory(t);
   writeImageVersions(store, ["20260101-aaaaaaaa"]);

@@ -14,7 +14,7 @@ import {
   readEntries,
   readSources,
 } from "../../../../cli/site-directory.ts";
-import { readTextFile } from "../../../../cli/text-file.ts";
+import { readClusterFile } from "../../../../cli/text-file.ts";
 import { checkDefinitions } from "../lab/site-images.ts";
 
 /** A site's directory or a cluster file, as the commands for Vagrant read it. */
@@ -31,8 +31,8 @@ export type TestSite = Checkout & {
 export async function readTestSite(argument: string): Promise<TestSite> {
   const isDirectory = isSiteDirectory(argument);
   const file = isDirectory ? join(argument, "cluster.yaml") : argument;
-  const text = await readTextFile(file);
-  const { sources, errors } = await readSources(text, file);
+  const text = await readClusterFile(file);
+  const { sources, errors, access } = await readSources(text, file, { isWholeSite: isDirectory });
   const { description, errors: parseErrors } = readCluster(text, file, sources);
   throwIfInvalid(
     file,
@@ -44,7 +44,7 @@ export async function readTestSite(argument: string): Promise<TestSite> {
   // A project may have a directory with this name for another purpose.
   const besideFile = /\btemplate\b/.test(text) ? ["templates"] : [];
   const names = isDirectory ? namesToStore(sources, warn) : besideFile;
-  const stored = directory === undefined ? {} : await readEntries(directory, names, warn);
+  const stored = directory === undefined ? {} : await readEntries(directory, names, warn, access);
   const { siteFiles: entries = [], unreadFiles = [] } = stored;
   checkDefinitions(
     stored,
