@@ -70,7 +70,7 @@ export class ExportMonitor {
     // A root that has just been mounted may not be exported yet.
     const settled = roots().filter((root) => this.#earlierRoots.includes(root));
     this.#earlierRoots = roots();
-    const suspects = await this.#unavailable([...paths, ...settled], { signal });
+    const suspects = await this.#unavailable([...paths, ...settled], signal);
     if (suspects.size === 0) {
       this.#failures = [];
       return;
@@ -79,7 +79,7 @@ export class ExportMonitor {
     if (signal?.aborted === true || !(await probe.alive({ signal })).ok) return;
 
     const repairError = await backend.repair().then(() => undefined, messageOf);
-    const remaining = await this.#unavailable([...suspects.keys()], { signal, timeoutMs: patientMs });
+    const remaining = await this.#unavailable([...suspects.keys()], signal);
     if (remaining.size > 0 && !(await probe.alive({ signal })).ok) return;
     const failures = [...remaining].map(([path, response]) => this.#failure(path, response, repairError));
     for (const path of suspects.keys())
@@ -92,11 +92,11 @@ export class ExportMonitor {
   /** Returns the server's response for each export that it does not serve. */
   async #unavailable(
     paths: readonly string[],
-    options: Parameters<Probe["serves"]>[1],
+    signal: AbortSignal | undefined,
   ): Promise<Map<string, string>> {
     const responses = new Map<string, string>();
     for (const path of paths) {
-      const result = await this.#deps.probe.serves(path, options);
+      const result = await this.#deps.probe.serves(path, { signal, timeoutMs: patientMs });
       if (!result.ok) responses.set(path, result.message);
     }
     return responses;
