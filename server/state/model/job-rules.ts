@@ -29,8 +29,10 @@ export function changedRules(
       const evicts = change.now || before?.evicts === true;
       const reason = trimmedAnnotation(change.reason ?? before?.reason);
       if (before?.evicts === evicts && before.reason === reason) return rules;
-      // A node that was already drained keeps the time and the author of the first request.
-      const drained = { atMs: before?.atMs ?? atMs, by: before?.by ?? by, evicts };
+      // A drain keeps its author and time, unless another user gives the reason that is shown with them.
+      const isTakenOver = reason !== undefined && reason !== before?.reason && by !== before?.by;
+      const origin = before === undefined || isTakenOver ? { atMs, by } : before;
+      const drained = { atMs: origin.atMs, by: origin.by, evicts };
       return { ...rules, drained: reason === undefined ? drained : { ...drained, reason } };
     }
     case "reboot": {

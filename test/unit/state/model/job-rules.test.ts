@@ -57,6 +57,22 @@ test("evicting the jobs of a drained node keeps the original time and user of th
   assert.equal(changedRules(rules, { kind: "drain", now: false }, said), rules);
 });
 
+test("a drain's reason keeps its author", () => {
+  const first = after({ kind: "drain", now: false, reason: "soak test" });
+  const drainedBy = (by: string, reason?: string) =>
+    changedRules(first, { kind: "drain", now: true, reason }, { atMs: 200, by }).drained;
+  const kept = { ...said, evicts: true, reason: "soak test" };
+  assert.deepEqual(drainedBy("bert", "swap the NIC"), {
+    atMs: 200,
+    by: "bert",
+    evicts: true,
+    reason: "swap the NIC",
+  });
+  assert.deepEqual(drainedBy("bert"), kept);
+  assert.deepEqual(drainedBy("bert", "soak test"), kept);
+  assert.deepEqual(drainedBy("anna", "long test"), { ...kept, reason: "long test" });
+});
+
 test("a drained node is settled once it acknowledges the drain with no jobs left, or if it cannot run jobs", () => {
   const rules = after({ kind: "drain", now: false });
   const word = (phase: Phase, heard: HeardJobs | undefined): boolean | undefined =>
