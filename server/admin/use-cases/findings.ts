@@ -7,6 +7,7 @@ import { bmcFindings } from "../../nodes/bmc/findings.ts";
 import { bootOnceFindings } from "../../nodes/boot-once/findings.ts";
 import { discoveryFindings } from "../../nodes/discovery/findings.ts";
 import { diskFindings } from "../../nodes/disks/findings.ts";
+import { wipeFindings } from "../../nodes/disks/wipe-findings.ts";
 import { healthFindings } from "../../nodes/health/findings.ts";
 import { recoveryFindings } from "../../nodes/recovery/findings.ts";
 import { rebootFindings } from "../../nodes/rollouts/findings.ts";
@@ -58,6 +59,7 @@ const coreFindings: readonly Unbound[] = [
   identityFindings,
   discoveryFindings,
   diskFindings,
+  wipeFindings,
   bootOnceFindings,
   rebootFindings,
   jobFindings,

@@ -12,6 +12,7 @@ import { inherited } from "../../state/model/inherited.ts";
 import { nodeNamed, nodesOfRange } from "../../state/model/node-lookup.ts";
 import { type NodeUpdates, runningImageOf } from "../../state/model/node-updates.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
+import { wipedDiskNames } from "../../state/model/wipe-orders.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { existingGroup } from "./groups.ts";
 import { jobsOfNode } from "../../workload/jobs/use-cases.ts";
@@ -147,13 +148,17 @@ async function nodeResponses(deps: Deps, nodes: readonly ClusterNode[]): Promise
   const updates = new Map<number, NodeUpdates | undefined>();
   for (const node of nodes.filter((each) => deps.liveUpdates.tracks(each)))
     updates.set(node.id, await deps.liveUpdates.stateOf(node, planOf(node)));
+  const pendingWipeOf = ({ id }: ClusterNode): string[] | undefined => {
+    const order = deps.wipeOrders.pending(id);
+    return order && wipedDiskNames(order);
+  };
   return nodes.map((node) =>
     nodeResponse(node, {
       running: deps.runningNodes.current().of(node),
       runningImage: runningImageOf(tracker.bootFactsOf(node)),
       updates: updates.get(node.id),
       storage: reports.get(node.id),
-      toBeWiped: deps.wipeOrders.pending(node.id)?.disks.map(({ serial, path }) => serial ?? path ?? "?"),
+      toBeWiped: pendingWipeOf(node),
       oneTimeOrder: deps.oneTimeOrders.of(node.id),
       jobs: jobsOfNode(deps, node),
       identity: deps.identities.of(node),

@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
 import pLimit from "p-limit";
 import type { DiskIdentity, WipeOrder } from "../../../common/contract.ts";
-import type { WipeState } from "../model/wipe-orders.ts";
+import { systemClock } from "../../base/lib/clock.ts";
+import { hasExpired, type WipeState } from "../model/wipe-orders.ts";
 import type { NodeTable } from "./node-table.ts";
 import type { NodeTables } from "./node-tables.ts";
 
@@ -9,8 +10,9 @@ import type { NodeTables } from "./node-tables.ts";
  * Pending disk wipes: at most one per node, valid for one boot. Each step is stored on disk before it takes effect:
  *
  *     requested ──overlay fetched──▶ bound to that boot ──node confirms──▶ consumed by that run
+ *         └──a day passes──▶ expired
  *
- * If that boot does not perform the wipe, the request expires. It never applies to a later boot.
+ * A request never applies to a later boot, even if its own has not performed the wipe.
  */
 export class WipeOrders {
   readonly #orders: NodeTable<WipeState>;
@@ -21,9 +23,14 @@ export class WipeOrders {
   }
 
   /** Returns the wipe request that the node's next boot will receive. */
-  pending(nodeId: number): WipeOrder | undefined {
-    const order = this.#orders.get(nodeId);
-    return order === undefined || order.boot !== undefined ? undefined : order;
+  pending(nodeId: number): WipeState | undefined {
+    const order = this.#valid(nodeId);
+    return order?.boot === undefined ? order : undefined;
+  }
+
+  /** Returns the node's wipe request if no boot has got it in time. */
+  expired(nodeId: number): WipeState | undefined {
+    return this.#valid(nodeId) === undefined ? this.#orders.get(nodeId) : undefined;
   }
 
   /** Requests a wipe. Replaces any earlier request for the node. */
@@ -45,13 +52,13 @@ export class WipeOrders {
 
   /**
    * Assigns the node's wipe request to the boot that has this boot token, and returns the request.
-   * Returns undefined if there is no request, if it was already used, or if it belongs to another boot.
+   * Returns undefined if there is no request, if it has expired or was already used, or if it belongs to another boot.
    */
   carry(nodeId: number, token: string): Promise<WipeOrder | undefined> {
     // Fast path: almost no node has a wipe request.
     if (!this.#orders.has(nodeId)) return Promise.resolve(undefined);
     return this.#serially(async () => {
-      const order = this.#orders.get(nodeId);
+      const order = this.#valid(nodeId);
       if (order === undefined) return undefined;
       const boot = createHash("sha256").update(token).digest("hex");
       if (order.boot === undefined) await this.#set(nodeId, { ...order, boot });
@@ -76,6 +83,11 @@ export class WipeOrders {
       await this.#set(nodeId, { ...order, nonce: request.nonce });
       return order;
     });
+  }
+
+  #valid(nodeId: number): WipeState | undefined {
+    const order = this.#orders.get(nodeId);
+    return order === undefined || hasExpired(order, systemClock.nowMs()) ? undefined : order;
   }
 
   #set(nodeId: number, order: WipeState | undefined): Promise<void> {

@@ -71,7 +71,7 @@ test("a dry run changes nothing", async (t) => {
 test("restore cancels pending wipes and reboots, and keeps other job rules", async (t) => {
   const { head } = await backedUp(t);
   await head.withCore(async ({ wipeOrders, jobRules }) => {
-    await wipeOrders.order(1, { id: "a", disks: [{ bytes: 1, serial: "S" }], nowMs: 1 });
+    await wipeOrders.order(1, { id: "a", disks: [{ bytes: 1, serial: "S" }], nowMs: Date.now() });
     await jobRules.change([2], () => ({ limit: 3, rebooting: { atMs: 1, by: "root", evicts: true } }));
   });
   await head.run("backup");

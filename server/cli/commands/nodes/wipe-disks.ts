@@ -14,7 +14,7 @@ const text: CommandText = {
 
 The command lists the disks with the contents that the node last reported, and asks for confirmation. The request identifies each disk by serial number, path and size. A disk that is in use or has changed since the report is not wiped.
 
-The request applies to the next boot only. If that boot fails, it is not retried; run the command again.`,
+The request applies to the next boot only, and expires if that does not begin within a day. provision status shows it until then. If that boot fails, the wipe is not retried; run the command again.`,
   examples: [
     ["provision wipe-disks n001 --dry-run", "list the disks and their contents"],
     ["provision wipe-disks n001 --all", "wipe all disks of n001, after confirmation"],
@@ -76,6 +76,7 @@ function show(run: Run<Options>, answer: WipeDisksResponse): void {
     return out(`${answer.node}: ${answer.dryRun ? "would cancel the pending wipe" : "wipe cancelled"}`);
   const verb = answer.dryRun ? "would be" : "will be";
   out([`${answer.node}: these disks ${verb} wiped at the next boot:`, ...linesOf(answer)].join("\n"));
+  if (!answer.dryRun) out("The request expires if the node does not boot within a day.");
 }
 
 function linesOf({ disks }: WipeDisksResponse): string[] {

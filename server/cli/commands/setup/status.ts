@@ -77,6 +77,7 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
     ["node storage", storage.join(", ") || undefined],
     ["drained", warning(foldNames(answer.drained))],
     ["unhealthy", warning(foldNames(answer.unhealthy ?? []))],
+    ["wipe at next boot", warning(foldNames(answer.pendingWipes ?? []))],
     ...causeLines(
       "not ready",
       (answer.waiting ?? []).map(({ waitingFor, nodes }) => ({ text: `waiting for ${waitingFor}`, nodes })),

@@ -50,6 +50,7 @@ export const statusSchema = named("Status", "The state of the head, and a summar
   storage: counters.describe("The number of nodes in each storage state, such as `ok` or `rebuilding`."),
   drained: texts.describe("The nodes that are drained or draining."),
   unhealthy: texts.exactOptional().describe("The nodes that are drained for a failed health check, if any."),
+  pendingWipes: texts.exactOptional().describe("The nodes whose next boot wipes disks, if any."),
   waiting: rows({ waitingFor: text, nodes: texts })
     .exactOptional()
     .describe("The nodes that take no work until a mount or a health check succeeds, by cause, if any."),

@@ -27,7 +27,7 @@ async function changes(rack: Rack): Promise<string[]> {
 test("a wipe order is spent by the token of the boot that carries it, and told of; by nothing else", async (t) => {
   const rack = await rackFor(t);
   const { wipeOrders, node } = rack;
-  await wipeOrders.order(node.id, { id: "1", disks: [{ bytes: 5, serial: "d1" }], nowMs: 1 });
+  await wipeOrders.order(node.id, { id: "1", disks: [{ bytes: 5, serial: "d1" }], nowMs: Date.now() });
   const token = await rack.bootToken();
   await wipeOrders.carry(node.id, token);
   const request = { id: "1", nonce: "0123456789abcdef" };

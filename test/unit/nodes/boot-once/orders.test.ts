@@ -34,7 +34,7 @@ test("a dry run shows the rendered texts, and neither it nor bad input changes a
     await refuse("boot-once", "all", ...kernel, "--yes"),
     /n1: .* amd64, but the machine is arm64/,
   );
-  await core.wipeOrders.order(node.id, { id: "1", disks: [{ bytes: 1, serial: "a" }], nowMs: 1 });
+  await core.wipeOrders.order(node.id, { id: "1", disks: [{ bytes: 1, serial: "a" }], nowMs: Date.now() });
   assert.match(await refuse("boot-once", "n1", ...kernel, "--yes"), /a disk wipe is pending/);
   assert.equal(await run("boot-once", "--list"), "no one-time boots\n");
   assert.equal(existsSync(join(core.config.stateDirectory, "boot-once")), false);

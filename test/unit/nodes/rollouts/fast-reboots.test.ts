@@ -145,7 +145,10 @@ const refusals: readonly [RegExp, (head: Head) => unknown, object?][] = [
   [/built for amd64, but the node runs arm64/, () => undefined, { architecture: "arm64" }],
   [/not in the image store/, ({ images }) => images.clear()],
   [/local disk/, ({ inventory }) => inventory.setNodes({ range: "n1", settings: ["boot=local"] })],
-  [/to be wiped/, ({ wipeOrders, node }) => wipeOrders.order(node.id, { id: "1", disks: [], nowMs: 1 })],
+  [
+    /to be wiped/,
+    ({ wipeOrders, node }) => wipeOrders.order(node.id, { id: "1", disks: [], nowMs: Date.now() }),
+  ],
 ];
 
 for (const [reason, prepare, request] of refusals) {

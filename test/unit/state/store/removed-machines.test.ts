@@ -35,7 +35,7 @@ async function bootAndRemove(core: Core): Promise<void> {
     drained: { atMs: 1, by: "anna", evicts: false },
     rebooting: { atMs: 1, by: "anna", evicts: false },
   }));
-  await core.wipeOrders.order(node.id, { id: "1", disks: [{ bytes: 1, serial: "A" }], nowMs: 1 });
+  await core.wipeOrders.order(node.id, { id: "1", disks: [{ bytes: 1, serial: "A" }], nowMs: Date.now() });
   await useCases.nodes.remove({ range: "n1", force: true }, testAuthor);
 }
 

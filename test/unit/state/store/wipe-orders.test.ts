@@ -26,7 +26,7 @@ async function storedOrders(t: TestContext): Promise<{ open: () => Promise<WipeO
 }
 
 const disks = [{ bytes: 1000, serial: "d1" }];
-const order = { id: "1", disks, nowMs: 5 };
+const order = { id: "1", disks, nowMs: Date.now() };
 
 test("one boot can fetch a wipe request repeatedly, but a later boot never gets it", async (t) => {
   const place = await storedOrders(t);
@@ -85,4 +85,25 @@ test("a wipe request can be cancelled, and a new one replaces an unused one", as
   assert.equal(orders.pending(7)?.id, "2");
   assert.equal(await orders.cancel(7), true);
   assert.equal(await orders.carry(7, "boot one"), undefined);
+});
+
+test("a request that no boot gets within a day expires, also if the clock is set back", async (t) => {
+  const orders = await (await storedOrders(t)).open();
+  const hourMs = 3_600_000;
+  for (const [nodeId, ageHours] of [
+    [1, 23],
+    [2, 25],
+    [3, -25],
+  ])
+    await orders.order(nodeId, { ...order, nowMs: Date.now() - ageHours * hourMs });
+  assert.deepEqual(
+    [1, 2, 3].map((nodeId) => orders.pending(nodeId)?.id),
+    ["1", undefined, undefined],
+  );
+  assert.equal(await orders.carry(2, "boot"), undefined);
+  assert.equal(await orders.carry(3, "boot"), undefined);
+  assert.equal((await orders.carry(1, "boot"))?.id, "1");
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() + 2 * hourMs });
+  const spent = await orders.spend(1, { id: "1", nonce: "n".repeat(16), token: "boot" });
+  assert.equal(spent?.id, "1", "a boot that has begun in time finishes the wipe");
 });
