@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { appendFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
@@ -7,7 +15,7 @@ import { apiChecks } from "../../server/admin/doctor/api-checks.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
-import { createRack } from "../support/network/netns.ts";
+import { createRack, type RackHost } from "../support/network/netns.ts";
 import { temporaryDirectory } from "../support/general/temporary.ts";
 import { leaseByUdhcpc } from "../support/dhcp/udhcpc.ts";
 import { scaled } from "../support/general/time-limit.ts";
@@ -171,4 +179,61 @@ test("doctor reports a certificate that expires soon, or whose key is missing or
   ];
   for (const key of [...others.map((other) => other.key), tls.certificate, `${tls.key}.missing`])
     assert.match(result(key), /^fail: cannot use the certificate/, key);
+});
+
+// Both namespaces have no route to the outside, and ssh is a script that contacts nothing.
+test("a command for a lab contacts nothing from outside the lab", async (t) => {
+  const rack = await createRack({ clients: [{ name: "desk", address: "10.77.0.5/24" }] });
+  t.after(rack.dispose);
+  const directory = temporaryDirectory(t);
+  const lab = `provision-lab-remote${process.pid}`;
+  mkdirSync(`/run/${lab}`);
+  symlinkSync(`/run/netns/${rack.head.namespace}`, `/run/netns/${lab}`);
+  t.after(() => [`/run/${lab}`, `/run/netns/${lab}`].forEach((path) => rmSync(path, { recursive: true })));
+  const { certificate, key } = await createCertificate(directory, "api");
+  const head = createHeadProcess(rack, directory, { nfsBackend: "none" });
+  const api = { address: "0.0.0.0", tls: { certificate, key } };
+  const switches = { sw1: { address: "10.77.0.250", community: "example" } };
+  appendFileSync(head.config, `\napi: ${JSON.stringify(api)}\nswitches: ${JSON.stringify(switches)}\n`);
+  const config = `/run/${lab}/provision.yaml`;
+  copyFileSync(head.config, config);
+  void rack.spawn(rack.head, [provisionCommand, "serve", "--config", config], { reject: false });
+  const run = (host: RackHost, words: string[], env = {}) =>
+    rack.exec(host, [provisionCommand, ...words], {
+      reject: false,
+      stdin: "ignore",
+      env: { PATH: `${directory}:${process.env["PATH"]}`, ...env },
+    });
+  const inLab = (...words: string[]) => run(rack.head, ["--config", config, ...words]);
+  await until("the API", async () => (await rack.exec(rack.head, ["ss", "-lnt"])).stdout.includes(":8470 "));
+  await inLab("add-node", "n1", "--mac", "52:54:00:00:00:01", "--ip", "10.77.0.11");
+  const { stdout: token } = await inLab("add-token", "ci", "--role", "admin");
+  const remote = {
+    PROVISION_REMOTE: "https://10.77.0.1:8470",
+    PROVISION_TOKEN: token,
+    PROVISION_CA_FILE: certificate,
+  };
+  const trace = join(directory, "ssh-has-run");
+  writeFileSync(join(directory, "ssh"), `#!/bin/sh\ntouch ${trace}\n`, { mode: 0o755 });
+  const desk = rack.client("desk");
+
+  for (const { stderr, exitCode } of [
+    await run(desk, ["exec", "n1", "true"], remote),
+    await run(desk, ["--config", head.config, "exec", "n1", "true"]),
+  ]) {
+    assert.match(stderr, /the head is that of a lab.*\ntry: .*provision exec --config \/run\/provision-lab-/);
+    assert.equal(exitCode, 1);
+  }
+  assert.equal(existsSync(trace), false);
+  const report = await run(desk, [
+    "bugreport",
+    join(directory, "report.tar.gz"),
+    "--switch",
+    "sw1",
+    "--config",
+    config,
+  ]);
+  assert.match(report.stderr, /the switch sw1 can be reached only from inside the lab/);
+  await run(rack.head, ["exec", "n1", "true"], remote);
+  assert.equal(existsSync(trace), true);
 });

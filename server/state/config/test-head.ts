@@ -1,6 +1,6 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
-import { orUndefined } from "../../base/lib/errors.ts";
+import { AppError, orUndefined } from "../../base/lib/errors.ts";
 import { isAllowedHost, type Isolation, type TestKind, testKinds } from "../model/isolation.ts";
 import { parseNfsSource } from "../model/mounts.ts";
 import type { Config } from "./config.ts";
@@ -36,6 +36,15 @@ export function labNamespaceToEnter(file: string): string | undefined {
     () => statSync(`/run/netns/${namespace}`).ino === statSync("/proc/self/ns/net").ino,
   );
   return isInside === true ? undefined : namespace;
+}
+
+/** Returns an error if a command would contact an address of a lab from the lab's host, where it may lead to production. */
+export function outsideLabError(file: string, subject: string): AppError | undefined {
+  const namespace = labNamespaceToEnter(file);
+  if (namespace === undefined) return undefined;
+  return new AppError("conflict", `${subject} can be reached only from inside the lab`, {
+    hint: `put this before the command: ip netns exec ${namespace}`,
+  });
 }
 
 function labMatch(file: string): Record<string, string | undefined> | undefined {

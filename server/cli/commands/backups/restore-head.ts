@@ -7,6 +7,7 @@ import { acceptanceFile } from "../../../netboot/nfs/export-holders.ts";
 import { openCore } from "../../../wiring/core.ts";
 import { hasVote, otherHead, ownEntry, readMembership } from "../../../standby/membership.ts";
 import { PeerHead } from "../../../standby/peer-backup.ts";
+import { outsideLabError } from "../../../state/config/test-head.ts";
 import { markAsSource } from "../../../standby/source-marker.ts";
 import { decodeYaml } from "../../../base/lib/decode-yaml.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
@@ -66,7 +67,7 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
   const { dryRun = false } = run.options;
   const signal = run.context.interrupt();
   const existing = existsSync(run.configFile()) ? configOf(run) : undefined;
-  await using peer = existing && peerOf(existing.stateDirectory);
+  await using peer = existing && peerOf(existing);
   if (existing !== undefined && peer !== undefined && source === undefined)
     await refuseNeedlessRestore(existing, peer);
   using chosen = await chooseBackup(
@@ -152,12 +153,14 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
   };
 }
 
-function peerOf(stateDirectory: string): PeerHead | undefined {
+function peerOf({ stateDirectory, file }: Config): PeerHead | undefined {
   // Only root can read the membership.
   checkAccess(membershipFile(stateDirectory));
   const membership = readMembership(stateDirectory);
   // A removed head no longer has its key.
   const peer = membership && ownEntry(membership) && otherHead(membership);
+  const refusal = peer && outsideLabError(file, "the other head");
+  if (refusal !== undefined) throw refusal;
   return membership && peer && new PeerHead(stateDirectory, membership, peer);
 }
 

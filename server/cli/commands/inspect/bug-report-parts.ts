@@ -11,6 +11,8 @@ import { withSystemDirectories } from "../../../netboot/nfs/servers-found.ts";
 import type { Config } from "../../../state/config/config.ts";
 import { readConfigText } from "../../../state/config/load.ts";
 import { parseConfigYaml } from "../../../state/config/syntax.ts";
+import { outsideLabError } from "../../../state/config/test-head.ts";
+import { hostRefusal } from "../../../state/model/isolation.ts";
 import type { GroupResponse } from "../../../state/model/responses/nodes.ts";
 import type { HeadClient } from "../../client.ts";
 import { usageError } from "../../output/errors.ts";
@@ -128,7 +130,12 @@ export async function collectReport(
 
 function switchNamed(name: string, config: Config | undefined): Config["switches"][string] {
   const target = new Map(Object.entries(config?.switches ?? {})).get(name);
-  if (target === undefined) throw usageError("--switch", `the configuration has no switch ${name}`);
+  if (config === undefined || target === undefined)
+    throw usageError("--switch", `the configuration has no switch ${name}`);
+  const refusal =
+    outsideLabError(config.file, `the switch ${name}`) ??
+    hostRefusal(config.isolation, "switch", target.address);
+  if (refusal !== undefined) throw refusal;
   return target;
 }
 

@@ -13,12 +13,9 @@ import { usageError } from "../../output/errors.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { refuseRangeInCommand } from "../../stray-words.ts";
 import { standardInput } from "./exec-input.ts";
+import { refuseLeavingTestCluster } from "./exec-reach.ts";
 import { type ExecResult, SshCommand, sshFailed } from "./exec-ssh.ts";
 import { labOfConfig } from "../../../state/config/test-head.ts";
-import { AppError } from "../../../base/lib/errors.ts";
-import type { Ipv4 } from "../../../base/lib/ipv4.ts";
-import type { Config } from "../../../state/config/config.ts";
-import { configOf } from "../../run-config.ts";
 import { provided } from "../../../features/features.ts";
 
 const text: CommandText = {
@@ -63,13 +60,17 @@ export function addExec(program: Command, context: CliContext): void {
     const nodes = listed.map((node) => ({ ...node, ip: node.runningIp ?? node.ip }));
     const { dryRun = false, json = false } = run.options;
     if (nodes.length === 0) throw usageError("", `${range} selects no node`);
-    if (run.remote() === undefined) await refuseRealNodes(configOf(run), nodes);
+    const lab = run.remote() === undefined ? labOfConfig(run.configFile()) : undefined;
+    if (lab === undefined) {
+      const status = await run.head((head) => head.call("GET /api/v1/status"));
+      await refuseLeavingTestCluster(status, nodes, run.remote() !== undefined);
+    }
     if (dryRun) {
       if (json) run.json({ dryRun, command: script, nodes: nodes.map(({ name }) => ({ name })) });
       else run.terminal.out(`would run on ${namesOf(nodes)}: ${script}`);
       return 0;
     }
-    const ssh = await sshOf(run);
+    const ssh = await sshOf(run, lab);
     const input = run.options.stdin && run.givenRange !== "-" ? standardInput() : undefined;
     const results = await runOnAll(run, nodes, new SshCommand(ssh, script, input));
     const consumedBytes = input?.close() ?? 0;
@@ -85,18 +86,6 @@ export function addExec(program: Command, context: CliContext): void {
   });
 }
 
-/** A restored inventory can have nodes that a Vagrant head reaches only through its default route. @throws AppError */
-async function refuseRealNodes({ isolation }: Config, nodes: readonly NodeResponse[]): Promise<void> {
-  if (isolation?.kind !== "vagrant") return;
-  const { localSegment } = await import("../../../nodes/bmc/responder.ts");
-  const real = nodes.filter(({ ip }) => localSegment(ip as Ipv4) === undefined);
-  if (real.length > 0)
-    throw new AppError(
-      "conflict",
-      `a test cluster does not contact the nodes outside its network: ${namesOf(real)}`,
-    );
-}
-
 function scriptOf(words: readonly string[]): string {
   const script = (words[0] === "--" ? words.slice(1) : words).join(" ");
   if (script.trim() === "") throw usageError("", "the command is empty", "provision help exec");
@@ -106,11 +95,10 @@ function scriptOf(words: readonly string[]): string {
 }
 
 /** Returns ssh with its first arguments. The nodes of a lab are in its network namespace, and accept its key. */
-async function sshOf(run: Run<Options>): Promise<string[]> {
+async function sshOf(run: Run<Options>, lab: string | undefined): Promise<string[]> {
   const { identity } = run.options;
   const file = requireProgram("ssh", "openssh-client", run.context.env["PATH"] ?? "");
   const ssh = [file, ...(identity === undefined ? [] : ["-i", resolve(identity)])];
-  const lab = run.remote() === undefined ? labOfConfig(run.configFile()) : undefined;
   return lab === undefined ? ssh : ((await provided("lab")?.())?.sshCommand(lab, ssh) ?? ssh);
 }
 
