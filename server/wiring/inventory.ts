@@ -84,6 +84,7 @@ function createView(deps: Deps): InventoryDeps["view"] {
     isUp: (node) => tracker.stateOf(node).phase === "up",
     isLost: (node) => tracker.stateOf(node).phase === "lost",
     hasBeenUp: (node) => hasRunSystem(deps, node),
+    bootMacOf: (node) => tracker.lastBootOf(node)?.mac,
     bmcAccounts: deps.bmcAccounts,
     leasedTo: (ip) => leasedTo(deps, ip),
     dnsRecords: config.networkServices.dnsRecords,

@@ -42,6 +42,8 @@ export type InventoryView = {
   isLost?: (node: ClusterNode) => boolean;
   isUp: (node: ClusterNode) => boolean;
   hasBeenUp?: (node: ClusterNode) => boolean;
+  /** Returns the MAC address with which a node has last booted. */
+  bootMacOf?: (node: ClusterNode) => Mac | undefined;
   bmcAccounts?: BmcAccounts;
   /** Returns the machine that may still use its lease on an address. It need not have an agent or be a node. */
   leasedTo?: (ip: Ipv4) => Mac | undefined;

@@ -1,3 +1,5 @@
+import { ipv4FromNumber, ipv4ToNumber } from "../../base/lib/ipv4.ts";
+import { countedBmcAddress } from "../model/settings/bmc-address.ts";
 import { mapAddresses, nextLinkAddress } from "../model/settings/link-addresses.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import { countedAddress } from "../model/settings/words.ts";
@@ -10,7 +12,7 @@ export function withCountedAddresses<T extends { settings?: Settings }>(
   report: Report,
 ): T {
   if (values.settings === undefined) return values;
-  const settings = mapAddresses(values.settings, (text, path) => {
+  const settings = mapAddresses(withCountedBmc(values.settings, index, report), (text, path) => {
     const first = countedAddress(text);
     const address = first === undefined ? text : nextLinkAddress(first, index);
     if (address === undefined)
@@ -23,8 +25,29 @@ export function withCountedAddresses<T extends { settings?: Settings }>(
   return settings === values.settings ? values : { ...values, settings };
 }
 
+function withCountedBmc(settings: Settings, index: number, report: Report): Settings {
+  const first = countedBmcAddress(settings.bmc?.address ?? "");
+  if (first === undefined) return settings;
+  const number = ipv4ToNumber(first) + index;
+  if (number >= 2 ** 32)
+    report(
+      ["settings", "bmc", "address"],
+      `${first}+ runs out of addresses before the last node of the range`,
+    );
+  return {
+    ...settings,
+    bmc: { ...settings.bmc, address: number < 2 ** 32 ? ipv4FromNumber(number) : first },
+  };
+}
+
 /** Reports each address with a `+` in a group's settings. The members of a group have no order. */
 export function rejectCountedAddresses(settings: Settings | undefined, report: Report): void {
+  const bmc = settings?.bmc?.address ?? "";
+  if (countedBmcAddress(bmc) !== undefined)
+    report(
+      ["settings", "bmc", "address"],
+      `${bmc} cannot count up in a group; set it on a range of nodes, or derive it as in 10.16.1.{ip4}`,
+    );
   mapAddresses(settings ?? {}, (text, path) => {
     if (countedAddress(text) !== undefined)
       report(

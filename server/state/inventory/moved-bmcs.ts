@@ -1,4 +1,5 @@
 import type { Directory } from "../model/directory.ts";
+import { ownIdentifiersOf } from "../model/machine-identifiers.ts";
 import { namesText } from "../model/names-text.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { Hazard } from "../model/responses/changes.ts";
@@ -6,6 +7,7 @@ import { isOwnBmcAddress, writtenBmcAddress } from "../model/settings/bmc.ts";
 import type { BmcAccounts } from "../store/bmc-accounts.ts";
 import { changedNodes, inheritingNodes, withGroupsAndSiteFiles } from "./affected-nodes.ts";
 import type { Change, InventoryView } from "./change.ts";
+import { passingMachines, returningMachine } from "./former-bmcs.ts";
 
 // A BMC keeps its address when a node gets another name, address or group. A power command could then reach another machine.
 
@@ -54,6 +56,9 @@ export async function rememberBmcs(change: Change, view: InventoryView): Promise
   const moves = movesOf(change, view, bmcAccounts);
   const removed = change.removed.filter((node) => hasBeenUp?.(node));
   const addresses = removed.map((node) => [node, bmcAccounts.addressOf(node, directory)] as const);
+  await bmcAccounts.rememberMachines(
+    passingMachines(change, withGroupsAndSiteFiles(directory, change), view, bmcAccounts),
+  );
   await bmcAccounts.setAddresses([
     ...addresses.filter(([, address]) => address !== undefined),
     ...moves.map(({ after, from, to }) => [after, to === undefined ? from : undefined] as const),
@@ -61,18 +66,23 @@ export async function rememberBmcs(change: Change, view: InventoryView): Promise
 }
 
 /** Returns the machines whose BMC address changes. `from` is undefined if the machine has never been up, or has had no address. */
-function movesOf(
-  change: Change,
-  { directory, hasBeenUp, removedMachines }: InventoryView,
-  accounts: BmcAccounts,
-): Move[] {
+function movesOf(change: Change, view: InventoryView, accounts: BmcAccounts): Move[] {
+  const { directory, hasBeenUp, removedMachines } = view;
   const proposed = withGroupsAndSiteFiles(directory, change);
   const nodes = [...changedNodes(change), ...inheritingNodes(change, directory, proposed)];
   const moves = nodes.map((after): Move[] => {
     const before = formerNode(after, directory);
     const [had, to] = [before && accounts.addressOf(before, directory), accounts.addressOf(after, proposed)];
+    const isOfOtherNode = before !== undefined && before.id !== after.id;
+    const returning = isOfOtherNode ? undefined : returningMachine(after, proposed, view, accounts);
+    if (returning !== undefined)
+      return returning.address === to ? [] : [{ before, after, from: returning.address, to }];
     if (had === to) return [];
-    const isKnown = before === undefined ? removedMachines?.of(after.machineId) : hasBeenUp?.(before);
+    // A machine that has come from another node need not have booted as this one.
+    const isKnown =
+      before === undefined
+        ? removedMachines?.of(after.machineId)
+        : hasBeenUp?.(before) || accounts.formerMachine(ownIdentifiersOf(before));
     const from = isKnown ? (had ?? accounts.lastAddressOf((before ?? after).machineId)) : undefined;
     return from !== undefined && from === to ? [] : [{ before, after, from, to }];
   });
@@ -106,7 +116,7 @@ function isStated({ before, after }: Move, stored: Directory, proposed: Director
     );
 }
 
-type Owner = { machineId: string; name: string; isUp: boolean };
+type Owner = { machineId?: string; name: string; isUp: boolean };
 
 /** Returns the machines that have been up and have no `bmc.address` after a change, by the address that they had last. */
 function leftBehind(
@@ -119,11 +129,17 @@ function leftBehind(
   if (moves.length === 0) return owners;
   const moving = new Set(moves.map(({ after }) => after.machineId));
   const nodes = new Map(directory.nodes().map((node) => [node.machineId, node]));
+  for (const { address, name, isUnmanaged } of accounts.formerMachines())
+    if (isUnmanaged) owners.set(address, { name, isUp: false });
   for (const [machineId, address] of accounts.lastAddresses()) {
     const [node, machine] = [nodes.get(machineId), removedMachines?.of(machineId)];
     const name = (node ?? machine)?.name;
     if (name === undefined || moving.has(machineId) || (node && accounts.addressOf(node, directory)))
       continue;
+    // A removed machine may have gone to another node since, and its BMC to another address.
+    const later =
+      node === undefined && machine ? accounts.formerMachine(ownIdentifiersOf(machine)) : undefined;
+    if (later !== undefined && later.address !== address) continue;
     owners.set(address, { machineId, name, isUp: machine?.wasUp ?? true });
   }
   for (const node of removed.filter((each) => hasBeenUp?.(each)))

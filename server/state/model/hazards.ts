@@ -9,7 +9,7 @@ export const consents = {
   bmcMoved: {
     label: "The BMCs have the new addresses",
     hint: (field: string): string =>
-      `state each BMC's present address as bmc.address in the same change, or add ${field} if the BMCs have the new addresses`,
+      `state each BMC's present address as bmc.address in the same change (ADDRESS+ counts up over a range), or add ${field} if the BMCs have the new addresses`,
   },
   force: {
     label: "Assign the addresses anyway",

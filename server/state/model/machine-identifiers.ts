@@ -28,3 +28,8 @@ export const identifierKinds: readonly IdentifierKind[] = [
   },
   { of: ({ relayPort }) => (relayPort === undefined ? [] : [relayPort]), find: byIdentifier },
 ];
+
+/** Returns the identifiers that go with the machine. A switch port stays behind. */
+export function ownIdentifiersOf({ relayPort: _port, ...own }: Identifiers): string[] {
+  return identifierKinds.flatMap(({ of }) => of(own));
+}

@@ -1,5 +1,6 @@
 import pLimit from "p-limit";
 import { bmcAccountName } from "../../../common/tasks.ts";
+import { reconcile } from "../../base/lib/reconcile.ts";
 import type { Directory } from "../model/directory.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { type Bmc, bmcOf } from "../model/settings/bmc.ts";
@@ -19,13 +20,35 @@ export type BmcAccount = {
   mac?: string | undefined;
   /** The address that the node has confirmed last, or that the BMC had when its machine lost the setting `bmc.address`. */
   address?: string | undefined;
+  /** The machines that have left this node or come to it. Of two records with one identifier, the one with the higher `sequence` counts. */
+  formerMachines?: readonly StoredMachine[] | undefined;
 };
+
+/** The last BMC address of a machine, and the name of its last node. With `isUnmanaged`, no other machine has taken over that address. */
+export type FormerMachine = {
+  identifiers: readonly string[];
+  name: string;
+  address: string;
+  isUnmanaged?: true;
+};
+
+type StoredMachine = FormerMachine & { sequence: number };
 
 /** Holds the accounts that the head has created on BMCs, and the addresses that the inventory does not have. */
 export class BmcAccounts {
   readonly #accounts: NodeTable<BmcAccount, string>;
   readonly #oneAtATime = pLimit(1);
   #revision = 0;
+  readonly #byIdentifier = reconcile({
+    inputs: () => [this.#revision, this.#accounts.all().size],
+    run: (): ReadonlyMap<string, StoredMachine> => {
+      const machines = [...this.#accounts.all().values()].flatMap(
+        ({ formerMachines = [] }) => formerMachines,
+      );
+      machines.sort((left, right) => left.sequence - right.sequence);
+      return new Map(machines.flatMap((machine) => machine.identifiers.map((each) => [each, machine])));
+    },
+  });
 
   constructor(nodeTables: NodeTables) {
     // The head must still be able to power on a machine that returns.
@@ -68,6 +91,29 @@ export class BmcAccounts {
   /** Returns pairs of a machine ID and its last address. */
   lastAddresses(): (readonly [string, string | undefined])[] {
     return Array.from(this.#accounts.all(), ([id, account]) => [id, lastAddressOf(account)]);
+  }
+
+  /** Returns the record of the machine with one of these identifiers. The first identifier that has one decides. */
+  formerMachine(identifiers: readonly string[]): FormerMachine | undefined {
+    return identifiers.map((identifier) => this.#byIdentifier().get(identifier)).find(Boolean);
+  }
+
+  formerMachines(): FormerMachine[] {
+    return [...new Set(this.#byIdentifier().values())];
+  }
+
+  /** Stores each record with the account of its node. It replaces the earlier records of that machine. */
+  async rememberMachines(entries: readonly (readonly [ClusterNode, FormerMachine])[]): Promise<void> {
+    if (entries.length === 0) return;
+    const current = new Set(this.#byIdentifier().values());
+    const last = current.values().reduce((highest, { sequence }) => Math.max(highest, sequence), 0);
+    const lists = new Map<string, readonly [ClusterNode, { formerMachines: StoredMachine[] }]>();
+    for (const [index, [node, machine]] of entries.entries()) {
+      const kept = (this.of(node).formerMachines ?? []).filter((each) => current.has(each));
+      const [, { formerMachines }] = lists.getOrInsert(node.machineId, [node, { formerMachines: kept }]);
+      formerMachines.push({ ...machine, sequence: last + 1 + index });
+    }
+    await this.#save([...lists.values()]);
   }
 
   /** This number changes with every update, so results can be cached by it. */

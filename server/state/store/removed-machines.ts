@@ -1,7 +1,7 @@
 import { mapInSlices, pacer } from "../../base/lib/slices.ts";
 import type { Boot, NodeState } from "../model/boot-record.ts";
 import type { JobRules } from "../model/job-rules.ts";
-import { type Identifiers, identifierKinds } from "../model/machine-identifiers.ts";
+import { type Identifiers, identifierKinds, ownIdentifiersOf } from "../model/machine-identifiers.ts";
 import type { NodeSecret } from "../model/node-secret.ts";
 import type { ClusterNode, SshHostKey } from "../model/node.ts";
 import { isOff } from "../model/phase.ts";
@@ -148,10 +148,9 @@ export class RemovedMachines {
 
   /** Returns the ID of the removed machine that has these identifiers. */
   find(node: Identifiers): string | undefined {
-    const { relayPort: _port, ...own } = node;
-    const identifiersOf = (each: Identifiers): string[] => identifierKinds.flatMap(({ of }) => of(each));
+    const own = ownIdentifiersOf(node);
     // Another machine may be on the same switch port now, so the port counts only if nothing else is known.
-    const identifiers = identifiersOf(own).length > 0 ? identifiersOf(own) : identifiersOf(node);
+    const identifiers = own.length > 0 ? own : identifierKinds.flatMap(({ of }) => of(node));
     // A NIC may have moved to a machine with another serial number.
     const fits = ({ serial = node.serial }: Partial<Identifiers> = {}): boolean =>
       serial === (node.serial ?? serial);

@@ -1,3 +1,4 @@
+import { type Ipv4, parseIpv4 } from "../../../base/lib/ipv4.ts";
 import { parseIpv6 } from "../../../base/lib/ipv6.ts";
 
 /** The network address of a BMC. `host` is normalized, so that different spellings of one address or name are equal. */
@@ -19,6 +20,11 @@ export function parseBmcAddress(text: string): BmcAddress | undefined {
       ? { host: text.toLowerCase(), port: undefined, isUrl: false }
       : undefined;
   return { host: canonicalHost(ipv6 === undefined ? name : `[${ipv6}]`), port, isUrl: scheme !== undefined };
+}
+
+/** Returns the start of a sequence of addresses, which is written `10.16.1.11+`. Returns undefined for other text. */
+export function countedBmcAddress(text: string): Ipv4 | undefined {
+  return text.endsWith("+") ? parseIpv4(text.slice(0, -1)) : undefined;
 }
 
 /** Returns `HOST:PORT` as in a URL. */

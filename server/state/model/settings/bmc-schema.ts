@@ -2,7 +2,7 @@ import { z } from "zod";
 import { optional } from "../../../base/lib/described.ts";
 import { parseIpv4 } from "../../../base/lib/ipv4.ts";
 import { lengthError } from "../../../base/lib/limits.ts";
-import { parseBmcAddress } from "./bmc-address.ts";
+import { countedBmcAddress, parseBmcAddress } from "./bmc-address.ts";
 import { choice, flag, mac, oneLine, read, thing, whole, words } from "./field-types.ts";
 import { withLargestNumbers } from "./placeholders.ts";
 
@@ -17,14 +17,19 @@ export const bmc = thing({
   address: optional(
     z
       .string({ error: `expected ${bmcAddressForms}` })
-      .refine((text) => parseBmcAddress(text.replaceAll(/\{(?:name|ip[1-4])\}/g, "1")) !== undefined, {
-        // A URL with an @ contains a password, which the message must not repeat.
-        error: ({ input }) =>
-          String(input).includes("@")
-            ? "must not contain a user or a password; set bmc.user and bmc.password"
-            : (lengthError(input, 253) ?? `${JSON.stringify(input)} is not ${bmcAddressForms}`),
-      }),
-    "The BMC's address or host name, with an optional port, or the `https://` URL of a Redfish BMC. `{name}` is the node's name, and `{ip1}` to `{ip4}` are the numbers of its address.",
+      .refine(
+        (text) =>
+          (countedBmcAddress(text) ?? parseBmcAddress(text.replaceAll(/\{(?:name|ip[1-4])\}/g, "1"))) !==
+          undefined,
+        {
+          // A URL with an @ contains a password, which the message must not repeat.
+          error: ({ input }) =>
+            String(input).includes("@")
+              ? "must not contain a user or a password; set bmc.user and bmc.password"
+              : (lengthError(input, 253) ?? `${JSON.stringify(input)} is not ${bmcAddressForms}`),
+        },
+      ),
+    "The BMC's address or host name, with an optional port, or the `https://` URL of a Redfish BMC. `{name}` is the node's name, and `{ip1}` to `{ip4}` are the numbers of its address. `10.16.1.11+` counts up over a range of nodes.",
   ),
   port: optional(
     whole(1, 65_535, "a port"),

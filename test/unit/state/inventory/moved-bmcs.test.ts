@@ -123,3 +123,76 @@ test("the removal of a stated address does not state the derived one", async (t)
   await run("set-group", "old", "--setting", "bmc.address=10.16.2.{ip4}");
   assert.match(await refuse("set-group", "old", "--unset", "bmc.address"), moved);
 });
+
+test("a spare machine keeps its BMC address when it replaces another, which does too", async (t) => {
+  const { run, refuse, addresses } = await rack(t);
+  await run("remove-node", "n2");
+  assert.match(await refuse("set-node", "n1", "--mac", macOf(2)), /10.16.1.12 -> 10.16.1.11/);
+  await run("set-node", "n1", "--mac", macOf(2), "--setting", "bmc.address=10.16.1.12");
+  const add = (mac: number, ip: string) => [
+    "add-node",
+    "n2",
+    "--mac",
+    macOf(mac),
+    "--ip",
+    ip,
+    "--group",
+    "rack1",
+  ];
+  assert.match(await refuse(...add(1, "10.9.0.12")), /10.16.1.11 -> 10.16.1.12/);
+  assert.match(await refuse("set-node", "n3", "--ip", "10.9.1.11"), /10.16.1.11 of the former n1/);
+  await run(...add(1, "10.9.0.12"), "--setting", "bmc.address=10.16.1.11");
+  assert.deepEqual(addresses("n1", "n2"), ["10.16.1.12", "10.16.1.11"]);
+});
+
+test("an exchange in steps through an unused MAC address is refused for each machine", async (t) => {
+  const { run, refuse } = await rack(t);
+  await run("set-node", "n1", "--mac", macOf(9));
+  assert.match(await refuse("set-node", "n2", "--mac", macOf(1)), /10.16.1.11 -> 10.16.1.12/);
+  await run("set-node", "n2", "--mac", macOf(1), "--bmc-moved");
+  assert.match(await refuse("set-node", "n1", "--mac", macOf(2)), /10.16.1.12 -> 10.16.1.11/);
+  await run("set-node", "n1", "--mac", macOf(2), "--bmc-moved");
+  // No machine has booted with the unused address, so it has no BMC.
+  await run("set-node", "n3", "--mac", macOf(9));
+  await run("remove-node", "n2");
+  assert.match(await refuse("set-node", "n1", "--mac", macOf(1)), /10.16.1.12 -> 10.16.1.11/);
+});
+
+test("a replaced machine keeps its BMC address while its new node has none", async (t) => {
+  const { run, refuse } = await rack(t);
+  await run("set-node", "n1", "--mac", macOf(9));
+  await run("add-node", "spare", "--mac", macOf(1), "--ip", "10.9.0.19");
+  assert.match(await refuse("set-node", "spare", "--group", "rack1"), /10.16.1.11 -> 10.16.1.19/);
+});
+
+test("a machine returns to its node, and a NIC moves, without a confirmation", async (t) => {
+  const { run, core } = await rack(t);
+  const former = String(core.inventory.changeNumber);
+  await run("set-node", "n1", "--mac", macOf(9));
+  await run("set-node", "n2", "--mac", macOf(2), "--mac", macOf(1), "--dry-run");
+  await run("rollback", former);
+  assert.deepEqual(core.directory.byName("n1").macs, [macOf(1)]);
+});
+
+test("the address of a BMC that has moved with its machine is free for a new node", async (t) => {
+  const { run, addresses } = await rack(t);
+  await run("remove-node", "n2");
+  await run("set-node", "n1", "--mac", macOf(2), "--bmc-moved");
+  await run("add-node", "n9", "--mac", macOf(9), "--ip", "10.9.0.12", "--group", "rack1");
+  assert.deepEqual(addresses("n1", "n9"), ["10.16.1.11", "10.16.1.12"]);
+});
+
+test("bmc.address counts up over a range, but not in a group", async (t) => {
+  const { run, refuse, addresses, write } = await rack(t);
+  await run("set-node", "n[1-3]", "--ip", "10.9.0.41+", "--setting", "bmc.address=10.16.1.11+");
+  await run("add-node", "a[1-2]", "--setting", "bmc.address=10.16.2.1+");
+  const entry = "{ip: 10.9.3.1+, settings: {bmc: {address: 10.16.3.1+}}}";
+  await run("apply", write("b.yaml", `version: 1\nnodes:\n  b[1-2]: ${entry}\n`), "--merge");
+  assert.deepEqual(addresses("n1", "n3", "a2", "b2"), ["10.16.1.11", "10.16.1.13", "10.16.2.2", "10.16.3.2"]);
+  assert.match(
+    await refuse("set-group", "rack1", "--setting", "bmc.address=10.16.1.1+"),
+    /cannot count up in a group/,
+  );
+  assert.match(await refuse("set-node", "n[1-3]", "--setting", "bmc.address=255.255.255.254+"), /runs out/);
+  assert.match(await refuse("set-node", "n1", "--setting", "bmc.address=bmc1+"), /"bmc1\+" is not/);
+});
