@@ -1,13 +1,16 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
+import { writeSyntheticImage } from "../../server/features/test-beds/simulate/synthetic-image.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { createHeadProcess } from "../support/head/head-process.ts";
 import { startIpmiSimulator } from "../support/hardware/ipmi-simulator.ts";
+import { startReportingNodes } from "../support/netboot/reporting-nodes.ts";
+import { hardwareWith } from "../support/nodes/health-scene.ts";
 import { createRack } from "../support/network/netns.ts";
 import { RedfishMock } from "../support/hardware/redfish-mock.ts";
 import { temporaryDirectory } from "../support/general/temporary.ts";
@@ -205,4 +208,37 @@ esac`;
     assert.match(packet, /f{12}(?:525400000002){16}$/);
     assert.match((await head.provision("power", "off", "n2")).stderr, /can only power a machine on/);
   });
+});
+
+test("an IPMI BMC with the GUID of another running node switches nothing", timeLimit(300), async (t) => {
+  const directory = temporaryDirectory(t);
+  const rack = await createRack({ clients: [{ name: "nodes", address: "10.77.0.9/24" }] });
+  t.after(rack.dispose);
+  const head = createHeadProcess(rack, directory, { nfsBackend: "none" });
+  t.after(() => head.stop("SIGKILL"));
+  appendFileSync(head.config, "boot: { natAddresses: [10.77.0.9] }\n");
+  writeSyntheticImage(join(directory, "images"), "debian-13", 4096);
+  await head.start();
+  const power = join(directory, "power");
+  writeFileSync(power, "1\n");
+  const bmc = await startIpmiSimulator(t, {
+    namespace: rack.head.namespace,
+    chassis: `if [ "$1" = get ]; then echo "power:$(cat ${power})"; else echo "$3" >${power}; fi`,
+    serialSocket: join(directory, "serial"),
+    // These are the bytes of the UUID below in the order that IPMI specifies.
+    guid: "030201efec3c449a184e3d7ba0521c6f",
+  });
+  const mac = "52:54:00:00:00:02";
+  await head.provision("add-node", "n1", "--mac", "52:54:00:00:00:01", ...bmc);
+  await head.provision("add-node", "n2", "--mac", mac);
+  const hardware = { ...hardwareWith(), uuid: "6f1c52a0-7b3d-4e18-9a44-3cecef010203" };
+  const nodes = [{ mac, busy: 0, report: { hardware } }];
+  await startReportingNodes(rack, rack.client("nodes"), { base: "http://10.77.0.1:8080", directory, nodes });
+
+  const { stderr, exitCode } = await head.provision("power", "off", "n1");
+  assert.match(stderr, /n1: its BMC reports the UUID of n2, which is up/);
+  assert.deepEqual([exitCode, readFileSync(power, "utf8")], [1, "1\n"]);
+  assert.match((await head.provision("check-rack", "n1")).stdout, /BMC address.*the BMC of n2/);
+  await head.provision("power", "off", "n1", "--force");
+  assert.equal(readFileSync(power, "utf8"), "0\n");
 });

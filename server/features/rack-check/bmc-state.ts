@@ -1,6 +1,7 @@
 import type { ClusterNode } from "../../state/model/node.ts";
 import { type BmcEvent, type BmcInventory, bmcParts } from "../../state/model/responses/bmc.ts";
 import { recentEvents } from "../../nodes/bmc/events.ts";
+import { type OtherOwner, otherOwnerText } from "../../nodes/power/bmc-owner.ts";
 import type { Results } from "./results.ts";
 
 const checks = {
@@ -64,6 +65,13 @@ export function checkBmc(node: ClusterNode, inventory: BmcInventory, results: Re
       found: `${message} (${age} ago)`,
       expected: "no error",
     });
+}
+
+/** Reports a BMC that controls another node's machine. A serial number leaves that open. */
+export function checkBmcOwner(node: ClusterNode, owner: OtherOwner, results: Results): void {
+  const check = "BMC address";
+  if (owner.evidence === "serial number") results.skips(node, check, otherOwnerText(owner));
+  else results.differs(node, { check, found: `the BMC of ${owner.name}`, expected: "its own BMC" });
 }
 
 function isDefect({ message, atMs = NaN, ended }: BmcEvent, log: readonly BmcEvent[]): boolean {

@@ -8,7 +8,7 @@ import type { Directory } from "../../state/model/directory.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { Requester } from "../../state/model/operation.ts";
-import { bmcParts } from "../../state/model/responses/bmc.ts";
+import { type BmcInventory, type BmcPart, bmcParts } from "../../state/model/responses/bmc.ts";
 import type { RackCheck } from "./responses.ts";
 import { readSerial } from "../../state/model/serial-number.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
@@ -16,7 +16,7 @@ import type { DiscoveryUseCases } from "../../nodes/discovery/use-cases.ts";
 import type { PowerUseCases } from "../../nodes/power/use-cases.ts";
 import type { NodeTasks } from "../../nodes/tasks/node-tasks.ts";
 import { type BmcReading, compareBmcData } from "./bmc-data.ts";
-import { checkBmc } from "./bmc-state.ts";
+import { checkBmc, checkBmcOwner } from "./bmc-state.ts";
 import { checkBondCables } from "./bond-cables.ts";
 import { checkCabling } from "./cabling.ts";
 import { compareHardware } from "./hardware.ts";
@@ -112,8 +112,11 @@ export class RackCheckUseCases {
       for (const { name } of nodes) onProgress?.({ name, state: "done", text: "has reported no hardware" });
       for (const { name } of present) onProgress?.({ name, state: "waiting", text: "checking the cabling" });
       checkCabling(present, await this.#deps.discovery.cabling(present, signal), results);
-      await Promise.all(
-        kinds.flatMap((kind) => {
+      // A machine may have failed to appear because the head has powered on another one.
+      const absent = nodes.filter(({ id }) => !hardware.has(id));
+      await Promise.all([
+        ...absent.map((node) => this.#inspect(node, [], results, signal)),
+        ...kinds.flatMap((kind) => {
           const tested = this.#testSpeed(kind, speedTests, results, signal);
           const follow = async (name: string, read: Promise<unknown>): Promise<void> => {
             onProgress?.({ name, state: "running", text: "waiting for its BMC" });
@@ -124,7 +127,7 @@ export class RackCheckUseCases {
           };
           return [this.#checkBmcs(kind, results, signal, follow), tested];
         }),
-      );
+      ]);
       // This test comes last, because starting it would make a node with one CPU seem too busy for the speed tests.
       await checkBondCables(present, this.#deps, results, signal);
     }
@@ -168,13 +171,24 @@ export class RackCheckUseCases {
     follow: (name: string, read: Promise<unknown>) => Promise<void>,
   ): Promise<void> {
     const read = async (machine: Machine): Promise<BmcReading> => {
-      const inventory = this.#deps.power.inventory(machine.node, bmcParts, signal);
+      const inventory = this.#inspect(machine.node, bmcParts, results, signal);
       void follow(machine.node.name, inventory);
       return { ...machine, inventory: await inventory };
     };
     const readings = await Promise.all(await mapInSlices(machines, read));
     for (const { node, inventory } of readings) checkBmc(node, inventory, results, Date.now());
     await compareBmcData(readings, results);
+  }
+
+  async #inspect(
+    node: ClusterNode,
+    parts: readonly BmcPart[],
+    results: Results,
+    signal: AbortSignal,
+  ): Promise<BmcInventory> {
+    const { inventory, otherOwner } = await this.#deps.power.inspect(node, parts, signal);
+    if (otherOwner !== undefined) checkBmcOwner(node, otherOwner, results);
+    return inventory;
   }
 
   async #testSpeed(kind: Kind, isWanted: boolean, results: Results, signal: AbortSignal): Promise<void> {

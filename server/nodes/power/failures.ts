@@ -112,3 +112,9 @@ export function cannotBoot(name: string, action: string, problem: string): AppEr
     hint: `provision why ${name}; to go ahead anyway: provision power ${action} ${name} --force`,
   });
 }
+
+export function wrongMachine(name: string, action: string, finding: string): AppError {
+  return new AppError("conflict", `${finding}, so nothing was switched`, {
+    hint: `correct the bmc setting of ${name}; to go ahead anyway: provision power ${action} ${name} --force`,
+  });
+}

@@ -11,6 +11,7 @@ export function fenced(control: PowerControl, fence: Fence | undefined): PowerCo
   return {
     state: () => control.state(),
     set: (state) => fence.confirm().then(() => control.set(state)),
+    ...(control.identity && { identity: control.identity.bind(control) }),
     ...(press && { press: (button) => fence.confirm().then(() => press(button)) }),
     ...(bootFromNetwork && { bootFromNetwork: () => fence.confirm().then(bootFromNetwork) }),
     ...(control.willBootFromNetwork && { willBootFromNetwork: control.willBootFromNetwork.bind(control) }),

@@ -1,5 +1,5 @@
 import { operation, type Button } from "../../state/model/operation.ts";
-import { restartsMachine, startsMachine, type PowerChange } from "../../state/model/power.ts";
+import { restartsMachine, startsMachine, stopsMachine, type PowerChange } from "../../state/model/power.ts";
 import { locateRequestSchema, powerRequestSchema, type PowerRequest } from "../../state/model/requests.ts";
 import type { PowerResponse, PowerResult } from "../../state/model/responses/power.ts";
 import { failuresOf, watcherFor } from "./progress.ts";
@@ -101,14 +101,18 @@ The LED stays on until you use --off. Some IPMI BMCs allow only 255 seconds, and
 /** Returns a function that describes a node which was switched, or in a dry run would be. */
 function switchedText(action: PowerChange, dryRun: boolean): (result: PowerResult) => string {
   const { planned, done } = powerTexts[action];
-  return ({ state }) => {
+  const textOf = ({ state }: PowerResult): string => {
     if (dryRun) return state === "off" ? powerTexts.on.planned : planned;
     return state === "unknown" ? `${planned} requested; the state cannot be read` : done;
   };
+  return (result) => `${textOf(result)}${result.warning === undefined ? "" : `; warning: ${result.warning}`}`;
 }
 
 function button(verb: string, action: PowerChange): Button<PowerRequest, PowerResponse> {
   const { note } = powerTexts[action];
+  const forceLabel = restartsMachine(action)
+    ? "Also if the next boot would fail, or the BMC is that of another running node"
+    : "Also if the BMC is that of another running node";
   return {
     verb,
     subject: "range",
@@ -116,7 +120,7 @@ function button(verb: string, action: PowerChange): Button<PowerRequest, PowerRe
     skipsRecheck: true,
     options: [
       ...(startsMachine(action) ? [{ name: "networkBoot", label: "Make the next boot a network boot" }] : []),
-      ...(restartsMachine(action) ? [{ name: "force", label: "Also if the next boot would fail" }] : []),
+      ...(stopsMachine(action) ? [{ name: "force", label: forceLabel }] : []),
       { name: "staggerSeconds", label: "Seconds between two nodes", type: "number" as const },
     ],
     notes: note === undefined ? [] : [note],

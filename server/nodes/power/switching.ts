@@ -139,6 +139,8 @@ export class PowerSwitch {
 
   /** Nothing has been set yet, so this request is interrupted as soon as the caller has gone. */
   async #firstReading(): Promise<PowerReading> {
+    // The caller may have read the state for its checks.
+    if (this.#reading !== undefined) return this.#reading;
     const { abandoned, limit } = this.#options;
     const interrupt = (): void => limit.expire();
     abandoned.addEventListener("abort", interrupt);

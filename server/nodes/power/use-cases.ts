@@ -8,6 +8,7 @@ import {
   type PowerTarget,
   restartsMachine,
   startsMachine,
+  stopsMachine,
 } from "../../state/model/power.ts";
 import { recoveryAuthor } from "../../state/model/recovery.ts";
 import type { LocateRequest, PowerRequest } from "../../state/model/requests.ts";
@@ -16,9 +17,11 @@ import { type BmcInventory, type BmcPart, bmcParts } from "../../state/model/res
 import type { PowerResponse, PowerResult } from "../../state/model/responses/power.ts";
 import type { PowerLookup } from "../../state/model/findings.ts";
 import { bootProblemText } from "../overlay/next-boots.ts";
+import { type OtherOwner, otherOwnerText } from "./bmc-owner.ts";
 import { BmcQueue, type Turn } from "./bmc-queue.ts";
-import { cancelled, cannotBoot, type Denial, denialOf } from "./failures.ts";
+import { cancelled, cannotBoot, type Denial, denialOf, wrongMachine } from "./failures.ts";
 import { fenced } from "./fenced.ts";
+import { OwnerCheck } from "./owner-check.ts";
 import { failuresOf, type PowerWatcher } from "./progress.ts";
 import { type BmcRecording, record } from "./recording.ts";
 import { errorFields, type PowerOutcome, PowerSwitch } from "./switching.ts";
@@ -41,6 +44,16 @@ type StatusOptions = {
   signal?: AbortSignal | undefined;
 };
 
+/** The head's own requests can skip the check of the next boot without `force`, which also skips that of the BMC's owner. */
+type SwitchRequest = PowerRequest & { ignoresNextBoot?: boolean };
+
+type Reading = {
+  abandoned?: AbortSignal | undefined;
+  onAnswer?: PowerTarget["onAnswer"];
+  /** Uses the same session after the inventory, unless the login has failed. */
+  afterwards?: (control: PowerControl) => Promise<unknown>;
+};
+
 export type LoginFailure = {
   error: string;
   /** Set if the BMC has refused the account. IPMI does not distinguish that from a BMC that is unreachable. */
@@ -61,12 +74,14 @@ type Talk = StatusOptions &
 export class PowerUseCases {
   readonly #deps: PowerDeps;
   readonly #targets: PowerTargets;
+  readonly #owners: OwnerCheck;
   readonly #queue = new BmcQueue(limits.powerConnections);
   readonly #recent = new Map<number, Promise<PowerResult>>();
 
   constructor(deps: PowerDeps, targets: PowerTargets) {
     this.#deps = deps;
     this.#targets = targets;
+    this.#owners = new OwnerCheck(deps);
   }
 
   /** Returns the name of the driver that controls a node, or undefined if it has no BMC that the head may use. */
@@ -90,7 +105,7 @@ export class PowerUseCases {
    * cycle that has cut the power restores it.
    */
   async change(
-    request: PowerRequest,
+    request: SwitchRequest,
     by: string,
     signal?: AbortSignal,
     watch?: PowerWatcher,
@@ -112,9 +127,10 @@ export class PowerUseCases {
       });
     }
     const pace = dryRun || staggerSeconds === 0 ? {} : { staggerMs: staggerSeconds * 1000 };
-    const isCommand = !dryRun && request.action !== "on" && by !== recoveryAuthor;
+    const isCommand = !dryRun && stopsMachine(request.action) && by !== recoveryAuthor;
     const nodes = this.#select(request.range);
-    const isChecked = restartsMachine(request.action) && request.force !== true;
+    const isChecked =
+      restartsMachine(request.action) && request.force !== true && request.ignoresNextBoot !== true;
     const problems = isChecked ? await this.#deps.nextBootProblems(nodes) : undefined;
     const results = nodes.map((node) =>
       this.#talk(
@@ -126,17 +142,34 @@ export class PowerUseCases {
           ...pace,
           onSwitched: (state) => this.#record(node, state, by),
         },
-        async (power) => {
+        async (power, control) => {
           const problem = problems?.get(node.id);
-          if (problem !== undefined && (await power.status()).state !== "off")
+          const checksOwner = stopsMachine(request.action) && control.identity !== undefined;
+          const before = checksOwner || problem !== undefined ? await power.status() : undefined;
+          const mayRun = before !== undefined && before.state !== "off";
+          const hasFailed = before?.error !== undefined;
+          const warning = mayRun && !hasFailed ? await this.#checkOwner(node, control, request) : undefined;
+          if (mayRun && problem !== undefined)
             throw cannotBoot(node.name, request.action, bootProblemText(problem));
           // The intent is stored even if the machine is off already or its BMC fails, so that the head never powers it on again.
           if (isCommand) await this.#deps.recoveryHistory.commanded(node);
-          return await power.change(request);
+          return hasFailed ? before : { ...(await power.change(request)), ...(warning && { warning }) };
         },
       ),
     );
     return { nodes: await Promise.all(results) };
+  }
+
+  /** Returns a warning if the BMC may control another node's machine. @throws AppError if it does, and that node is up */
+  async #checkOwner(
+    node: ClusterNode,
+    control: PowerControl,
+    { action, force = false }: PowerRequest,
+  ): Promise<string | undefined> {
+    const owner = await this.#owners.otherOwner(node, control);
+    if (owner?.evidence === "UUID" && owner.isUp && !force)
+      throw wrongMachine(node.name, action, otherOwnerText(owner));
+    return owner && otherOwnerText(owner);
   }
 
   /** Switches the locator LEDs of a range. */
@@ -197,11 +230,27 @@ export class PowerUseCases {
   }
 
   /** Reads the health, the event logs, the BIOS settings or the firmware versions from a node's BMC. Never rejects. */
-  async inventory(
+  inventory(node: ClusterNode, wanted: readonly BmcPart[], abandoned?: AbortSignal): Promise<BmcInventory> {
+    return this.#read(node, wanted, { abandoned });
+  }
+
+  /** Like `inventory`, but also finds out whether the BMC controls another node's machine. `wanted` may be empty. */
+  async inspect(
     node: ClusterNode,
     wanted: readonly BmcPart[],
-    abandoned = new AbortController().signal,
-    onAnswer: PowerTarget["onAnswer"] = () => undefined,
+    abandoned: AbortSignal,
+  ): Promise<{ inventory: BmcInventory; otherOwner: OtherOwner | undefined }> {
+    let otherOwner: OtherOwner | undefined;
+    const afterwards = async (control: PowerControl) =>
+      (otherOwner = await this.#owners.otherOwner(node, control));
+    const inventory = await this.#read(node, wanted, { abandoned, afterwards });
+    return { inventory, otherOwner };
+  }
+
+  async #read(
+    node: ClusterNode,
+    wanted: readonly BmcPart[],
+    { abandoned = new AbortController().signal, onAnswer = () => undefined, afterwards }: Reading,
   ): Promise<BmcInventory> {
     const parts = wanted.filter((part) => this.provides(node, part));
     /** Gives each part that has no result an error. */
@@ -213,7 +262,8 @@ export class PowerUseCases {
       return inventory;
     };
     const failed = (message: string): BmcInventory => completed({ errors: {} }, message);
-    if (parts.length === 0) return failed("");
+    const hasMore = afterwards !== undefined && bmcParts.some((part) => this.provides(node, part));
+    if (parts.length === 0 && !hasMore) return failed("");
     const read = async (stop: AbortSignal): Promise<BmcInventory> => {
       using limit = new TimeLimit(inventoryMs);
       const signal = AbortSignal.any([limit.signal, stop]);
@@ -221,6 +271,7 @@ export class PowerUseCases {
       const control = driver.control({ ...target, onAnswer });
       try {
         const inventory = (await control.inventory?.(parts)) ?? { errors: {} };
+        await afterwards?.(control);
         return completed(inventory, limit.signal.aborted ? limit.message() : cancelled().message);
       } catch (error) {
         return failed(limit.signal.aborted ? limit.message() : messageOf(error));
@@ -241,9 +292,10 @@ export class PowerUseCases {
     abandoned?: AbortSignal,
   ): Promise<{ inventory: BmcInventory; recording: BmcRecording }> {
     const recording: BmcRecording = {};
-    const inventory = await this.inventory(node, bmcParts, abandoned, (...answer) =>
-      record(recording, ...answer),
-    );
+    const inventory = await this.#read(node, bmcParts, {
+      abandoned,
+      onAnswer: (...answer) => record(recording, ...answer),
+    });
     return { inventory, recording };
   }
 

@@ -41,6 +41,8 @@ export type PowerControl = {
   state: () => Promise<PowerReading>;
   /** Switches the power on or off. The BMC may apply the change after this call has returned. */
   set: (state: "on" | "off") => Promise<void>;
+  /** Reads which machine the BMC controls. Absent if the driver cannot. */
+  identity?: () => Promise<BmcIdentity>;
   /** Presses a button of a machine that is on. Absent if the driver cannot do that. */
   press?: (button: PowerButton) => Promise<void>;
   /** Makes the next boot a network boot, and verifies that the BMC stored this. Absent if the driver cannot choose the boot device. */
@@ -57,6 +59,9 @@ export type PowerControl = {
   locate?: (isLit: boolean) => Promise<LocatorResult>;
   close?: () => Promise<void>;
 };
+
+/** The identifiers of a machine as its BMC sends them. They may be placeholders, and the bytes of the UUID may have any order. */
+export type BmcIdentity = { uuid?: string | undefined; serial?: string | undefined };
 
 /** `seconds` is set if the BMC switches the LED off again by itself. */
 export type LocatorResult = { seconds?: number };
@@ -82,6 +87,11 @@ export type PowerDriver = {
   /** Opens the serial console; absent if the driver has none. `target.signal` aborts only the attempt to connect. */
   console?: (target: PowerTarget, options: ConsoleOptions) => Promise<ConsoleLink>;
 };
+
+/** Returns true if an action ends the running system. */
+export function stopsMachine(action: PowerChange): boolean {
+  return action !== "on";
+}
 
 /** Returns true if an action ends the running system and relies on the next boot. */
 export function restartsMachine(action: PowerChange): boolean {

@@ -26,7 +26,9 @@ export const powerRequestSchema = z.strictObject({
   range: z.string().min(1).describe("The nodes, as a range such as `n[001-004],@gpu`."),
   action: z.enum(powerChanges).describe("Only `shutdown` lets the operating system stop first."),
   networkBoot: flag.describe("Make the next boot, and only that one, a network boot."),
-  force: flag.describe("Also cycle or reset a machine whose next boot would fail."),
+  force: flag.describe(
+    "Also switch a machine that runs as another node, and cycle or reset one whose next boot would fail.",
+  ),
   staggerSeconds: z
     .number()
     .exactOptional()

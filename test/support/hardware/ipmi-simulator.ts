@@ -34,7 +34,7 @@ const defects = [
 
 /**
  * Runs OpenIPMI's simulated BMC on the loopback of a network namespace until the test ends. `chassis` is a shell script
- * that gets `get power`, `set power 1` and so on. `kgKey` is 16 bytes in hexadecimal. Returns the arguments of `set-node` that describe the BMC.
+ * that gets `get power`, `set power 1` and so on. `kgKey` and `guid` are 16 bytes in hexadecimal. Returns the arguments of `set-node` that describe the BMC.
  */
 export async function startIpmiSimulator(
   t: TestContext,
@@ -43,8 +43,16 @@ export async function startIpmiSimulator(
     chassis,
     serialSocket,
     kgKey,
+    guid = "5a".repeat(16),
     hasDefects = false,
-  }: { namespace: string; chassis: string; serialSocket: string; kgKey?: string; hasDefects?: boolean },
+  }: {
+    namespace: string;
+    chassis: string;
+    serialSocket: string;
+    kgKey?: string;
+    guid?: string;
+    hasDefects?: boolean;
+  },
 ): Promise<string[]> {
   const directory = temporaryDirectory(t);
   const write = (name: string, lines: readonly string[]): string => {
@@ -58,7 +66,7 @@ export async function startIpmiSimulator(
     "addr 127.0.0.1 623",
     "priv_limit admin",
     "allowed_auths_admin md5",
-    `guid ${"5a".repeat(16)}`,
+    `guid ${guid}`,
     ...(kgKey === undefined ? [] : [`bmc_key ${kgKey}`]),
     "endlan",
     `chassis_control "${write("chassis", ["#!/bin/sh", chassis])}"`,

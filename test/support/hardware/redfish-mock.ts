@@ -92,6 +92,8 @@ export class RedfishMock {
   static readonly password = "pa55 'w0rd\"";
   port = 0;
   power = "On";
+  /** The identifiers of the system. */
+  identity: { UUID?: unknown; SerialNumber?: unknown } = {};
   boot: Record<string, string> = {
     BootSourceOverrideTarget: "None",
     BootSourceOverrideEnabled: "Disabled",
@@ -276,6 +278,7 @@ export class RedfishMock {
       ...link(system),
       Id: "1",
       Name: "System",
+      ...this.identity,
       ...this.resources.systemLinks(),
       ...this.leds[system],
       ...(chassis in this.leds && { Links: { Chassis: [link(chassis)] } }),

@@ -66,11 +66,16 @@ export function reportPower(run: Run, results: readonly PowerResult[], action?: 
     ];
     terminal.out(renderTable(columns, rows, terminal));
   }
+  for (const warning of json ? [] : warningsOf(results)) terminal.err(`provision: warning: ${warning}`);
   for (const [error, same] of Map.groupBy(json ? [] : failed, (result) => result.error)) {
     terminal.err(`provision: ${namesOf(same)}: ${error}`);
     if (same[0]?.hint !== undefined) terminal.err(`try: ${same[0].hint}`);
   }
   return failed.length === 0 ? 0 : 1;
+}
+
+export function warningsOf(results: readonly PowerResult[]): string[] {
+  return results.flatMap(({ name, warning }) => (warning === undefined ? [] : `${name}: ${warning}`));
 }
 
 function resultText(

@@ -5,6 +5,7 @@ import {
   powerChanges,
   restartsMachine,
   startsMachine,
+  stopsMachine,
 } from "../../../state/model/power.ts";
 import type { HeadClient } from "../../client.ts";
 import { emptySelection } from "../../../state/model/node-range.ts";
@@ -25,6 +26,8 @@ const description = `Reads and switches the power of nodes by IPMI, Redfish, Wak
 Describe each node's BMC with the bmc setting. For example, for BMCs whose address ends like that of their node:
 
   provision set-group compute --setting 'bmc.address=10.16.1.{ip4}' --setting bmc.user=admin --setting bmc.password=@password.txt
+
+Before it stops a machine, the head asks the BMC for the machine's UUID. It refuses if that is the UUID of another node that is up.
 
 A BMC that fails affects only its own node. It has 20 seconds to report the state, and 90 seconds to complete a change. Requests that fail are repeated within that time.`;
 
@@ -115,7 +118,10 @@ function addChange(power: Command, action: PowerChange, context: CliContext): vo
   );
   if (startsMachine(action))
     command.option("--network-boot", "boot from the network, for the next boot only");
-  if (restartsMachine(action)) command.option("--force", "also restart a machine whose next boot would fail");
+  if (stopsMachine(action)) {
+    const nextBoot = restartsMachine(action) ? ", or whose next boot would fail" : "";
+    command.option("--force", `also switch a machine that runs as another node${nextBoot}`);
+  }
   act<Options>(command, text, "changes", context, async (run, range = "") => {
     const { networkBoot = false, dryRun = false, stagger, force } = run.options;
     const pace = stagger === undefined ? {} : { staggerSeconds: stagger };

@@ -3,7 +3,7 @@ import type { PowerResponse } from "../../../state/model/responses/power.ts";
 import type { HeadClient } from "../../client.ts";
 import type { Run } from "../../run.ts";
 import type { JobStatus } from "../jobs/drain-wait.ts";
-import { askEach } from "./power-run.ts";
+import { askEach, warningsOf } from "./power-run.ts";
 
 /**
  * Power-cycles the nodes that cannot act on a reboot request, and returns the response as if they had. A machine that may run its own
@@ -37,8 +37,10 @@ export async function withPowerCycles(
   const results = await askEach(run, [...names], restart);
   const cycled = results.filter(({ error }) => error === undefined).map(({ name }) => name);
   const isOrdered = (name: string): boolean => !names.has(name);
+  const warnings = [...(response.warnings ?? []), ...warningsOf(results)];
   return {
     ...response,
+    ...(warnings.length > 0 && { warnings }),
     changed: [...response.changed.filter(isOrdered), ...cycled],
     unchanged: response.unchanged.filter(isOrdered),
     failed: [

@@ -1,4 +1,5 @@
 import type {
+  BmcIdentity,
   ConsoleLink,
   ConsoleOptions,
   LocatorResult,
@@ -33,6 +34,7 @@ export class IpmiDriver implements PowerDriver {
     const ipmitool = this.#ipmitool(target);
     return {
       state: () => readPower(ipmitool),
+      identity: () => readIdentity(ipmitool),
       set: async (state) => void (await ipmitool.run(["chassis", "power", state])),
       press: async (button) =>
         void (await ipmitool.run(["chassis", "power", button === "shutdown" ? "soft" : "reset"])),
@@ -85,6 +87,12 @@ export class IpmiDriver implements PowerDriver {
 async function readPower(ipmitool: Ipmitool): Promise<"on" | "off"> {
   const output = await ipmitool.run(["chassis", "power", "status"], /Chassis Power is o(?:n|ff)/);
   return output.includes("Power is on") ? "on" : "off";
+}
+
+/** Sends Get System GUID (IPMI 2.0, section 22.14) raw, because `mc guid` reorders the bytes differently in each version of ipmitool. */
+async function readIdentity(ipmitool: Ipmitool): Promise<BmcIdentity> {
+  const bytes = await ipmitool.run(["raw", "0x06", "0x37"]);
+  return { uuid: bytes.replaceAll(/\s/g, "") };
 }
 
 async function locate(ipmitool: Ipmitool, isLit: boolean): Promise<LocatorResult> {

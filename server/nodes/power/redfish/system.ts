@@ -1,5 +1,6 @@
 import { AppError } from "../../../base/lib/errors.ts";
 import type {
+  BmcIdentity,
   LocatorResult,
   PowerButton,
   PowerControl,
@@ -58,6 +59,11 @@ export class RedfishSystem implements PowerControl {
       throw noResponse("the BMC no longer reports a power state");
     this.#system = system;
     return readingOf(system);
+  }
+
+  async identity(): Promise<BmcIdentity> {
+    this.#system ??= await this.#read();
+    return { uuid: textAt(this.#system, "UUID"), serial: textAt(this.#system, "SerialNumber") };
   }
 
   set(state: "on" | "off"): Promise<void> {

@@ -10,6 +10,7 @@ export const powerSchema = z.strictObject({
     changed: flag.describe("True if the power was switched, or in a dry run would be."),
     error: optionalText.describe("Why the request failed for this node."),
     hint: optionalText,
+    warning: optionalText.describe("Set if the BMC seems to control the machine of another node."),
   }).describe("The result for each node of the range."),
 });
 export type PowerResponse = z.output<typeof powerSchema>;
