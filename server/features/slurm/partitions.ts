@@ -18,7 +18,7 @@ export function partitionMembers(cluster: SlurmCluster, { stored, proposed }: Co
 }
 
 /** Returns the inventory's nodes in each partition of the head's controller. The partitions of another controller are not known. */
-export function partitionsOf(cluster: SlurmCluster, directory: Directory): Map<string, ClusterNode[]> {
+function partitionsOf(cluster: SlurmCluster, directory: Directory): Map<string, ClusterNode[]> {
   const partitions = new Map<string, ClusterNode[]>();
   if (!cluster.runsController) return partitions;
   const members = directory.nodes().filter((node) => cluster.roleOf(node, directory) === "compute");
