@@ -22,7 +22,7 @@ test(
   timeLimit(900),
   async (t) => {
     const old = temporaryDirectory(t);
-    await checkOut("3eb77bbc", old);
+    await checkOut("b2dd1c63", old);
     const site = await openSite(t, { head: old, agents: [old], size: 2, users: 1 });
     await site.assertConverged();
     const { tracker } = site.head().core;

@@ -8,7 +8,7 @@ import type { BootStore } from "../../state/store/boot-store.ts";
 import type { Tracker } from "./tracker.ts";
 
 /** The head works with the agents of this release and of later ones. */
-export const oldestAgentRelease = "0.8.0";
+export const oldestAgentRelease = "0.9.0";
 
 export const unsupportedAgentText = "its agent is too old for this head; reboot the node";
 

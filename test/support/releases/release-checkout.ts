@@ -5,7 +5,7 @@ import { execa } from "execa";
 const repository = resolve(import.meta.dirname, "../../..");
 
 /** The head and the agents must work together with those of this release. */
-export const previousRelease = { commit: "b2dd1c63", version: "0.8.0" };
+export const previousRelease = { commit: "9983e8be", version: "0.9.0" };
 
 /** Puts the files of a commit into `checkout`, ready to run. */
 export async function checkOut(commit: string, checkout: string): Promise<void> {

@@ -93,7 +93,7 @@ test("the steps name their nodes, and end with the reboot and the parity check",
   assert.deepEqual(await head.withCore(stepsOf), []);
 });
 
-for (const release of ["'0.7.0'", "null"]) {
+for (const release of ["'0.8.0'", "null"]) {
   test(`an agent of the release ${release} is one problem, and gets no files, jobs or tasks until it boots`, async (t) => {
     const head = await upgradedFrom(t, release);
     await head.withCore(async (core) => {

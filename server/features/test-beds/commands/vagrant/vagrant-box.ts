@@ -20,7 +20,7 @@ The first build needs root, a Debian mirror and about 6 GB of free space, and ta
     ],
     ["sudo provision vagrant box --image debian-13,busybox", "include two images"],
     [
-      "sudo provision vagrant box --package provision_0.9.0_amd64.deb --output head.box",
+      "sudo provision vagrant box --package provision_0.10.0_amd64.deb --output head.box",
       "write a box with this package to a file, for use on another machine",
     ],
   ],
