@@ -6,7 +6,6 @@ import { commandLineOf, isObject, type Json, readLatestRelease, requestsRoute } 
 
 /** What no step exercises, with the reason. replay.test.ts still checks that the commands and flags exist. */
 const notExercised: [pattern: RegExp, reason: string][] = [
-  [/^provision (?:cache-config|show-rollout|accept-hardware|enrol-tpm)/, "is removed"],
   [/^provision lab(?! status)/, "needs QEMU; the boot tests run it"],
   [/^provision lab status prints JSON$/, "without a lab, it prints only an error"],
   [
@@ -14,8 +13,8 @@ const notExercised: [pattern: RegExp, reason: string][] = [
     "needs three machines; the tests of two heads run it",
   ],
   [/^POST \/node\/:id\/tpm-challenge$/, "needs a TPM; the tests of TPMs run it"],
+  [/^POST \/node\/:id\/job-records$/, "needs an agent with jobs; head-agent.test.ts sends it"],
   [/^POST \/node\/:id\/overlay$/, "is a part of each step `boot`"],
-  [/^\w+ \/api\/(?!v1)|\/plain-nodes$/, "is removed"],
   [/^provision vagrant box/, "builds a disk from a Debian mirror; the Vagrant tests run it"],
   [/^provision .*--(?:config|color|remote)$/, "one implementation for all commands, exercised on some"],
   [/^provision .* -n$/, "short form of --dry-run, which is exercised"],
@@ -23,7 +22,7 @@ const notExercised: [pattern: RegExp, reason: string][] = [
     /^provision simulate --(?:inventory|interface|serial)$/,
     "each run starts a second head; the simulate tests cover them",
   ],
-  [/^(?:GET \/live\/|POST \/actions\/|POST \/logout$)/, "only the dashboard's own pages request it"],
+  [/^(?:GET \/live\/|POST \/(?:actions|runs)\/|POST \/logout$)/, "only the dashboard's own pages request it"],
   [/^provision_dhcp_(?:send_failures|address_conflicts)_total$/, "absent until the network fails"],
   [/^provision_health_alarm_nodes$/, "absent until most nodes fail a health check"],
   [/^provision_recovery_/, "absent until a node stays silent, which the slow clock prevents"],

@@ -49,10 +49,14 @@ export type Action =
   | { kind: "dns"; name: string }
   /** Serves a Redfish BMC with the certificate and key of a PEM file, until the next such step. */
   | { kind: "bmc"; file: string }
+  /** Lets the second BMC's address reply to ARP until the suite ends. Before that, the head can give it out as a free one. */
+  | { kind: "connect-bmc" }
   /** A file that starts with `#!` becomes executable. Only root can read a `secret` file. */
   | { kind: "write"; files: Record<string, string>; secret?: true }
   /** Marks the stand-in images as having an initrd with TLS. It stands for the rebuild that such an image needs before it boots. */
   | { kind: "rebuild" }
+  /** Copies an agent's ledger of jobs. A ledger is valid for one boot, so the copy gets the ID of this one. */
+  | { kind: "copy-ledger"; from: string; to: string }
   | { kind: "remove"; files: string[] }
   /** Returns the paths below a directory. */
   | { kind: "list"; directory: string }
@@ -68,7 +72,7 @@ export type Step = Action & {
   fails?: true;
   /** Also observes which values of nodes and groups the step changes. */
   effects?: true;
-  /** Saves top-level fields of the JSON result as variables: variable name to field name. */
+  /** Saves top-level fields of the JSON result as variables: variable name to field name. Without JSON, the only field is `stdout`. */
   save?: Record<string, string>;
   /** Only the field names and types of the JSON result are stable. */
   shapeOnly?: true;
@@ -164,7 +168,8 @@ export function commandLineOf(step: Action): string[] {
 
 /** Returns true if a step sends a request to a route such as `GET /api/v1/why/:subject`. */
 export function requestsRoute(step: Action, route: string): boolean {
-  const pattern = new RegExp(`^${route.replaceAll(/:\w+/g, "[^/?]+")}(?:\\?|$)`);
+  const path = route.replaceAll(/:\w+/g, "[^/?]+").replace("{/}", "/?");
+  const pattern = new RegExp(`^${path}(?:\\?|$)`);
   if (step.kind === "page" && route === "POST /login") return true;
   return "path" in step && pattern.test(`${"method" in step ? step.method : "GET"} ${step.path}`);
 }

@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import type { TestContext } from "node:test";
-import { intendedDifferences, withoutChangedValues } from "./changes.ts";
+import { intendedDifferences } from "./changes.ts";
 import { differences, knownFields } from "./compare.ts";
-import { describeStep, isObject, type Release } from "./fixtures.ts";
+import { earlierDifferences, withoutChangedValues } from "./earlier-changes.ts";
+import { describeStep, isObject, type Json, type Release, setupSuite } from "./fixtures.ts";
 import { runInSandbox } from "./sandbox/run.ts";
 
 export const checkout = resolve(import.meta.dirname, "../..");
@@ -25,14 +26,18 @@ export async function replaySuites(
     state: release.state,
   });
   const known = knownFields(Object.values(release.suites).flat());
+  // Only the latest release keeps the recording of its setup.
+  const isLatest = setupSuite in release.suites;
+  const intended = [...intendedDifferences, ...(isLatest ? [] : earlierDifferences)];
+  const comparable = (result: Json): Json => (isLatest ? result : withoutChangedValues(result));
   for (const [name, steps] of recorded) {
     await context.test(`${name} (${steps.length} steps)`, () => {
       const failures = steps.flatMap(({ step, expected }, index) => {
         const actual = results[name]?.[index] ?? { error: "was not run" };
         const { error, stderr } = (isObject(actual) ? actual : {}) as { error?: string; stderr?: string };
-        const all = differences(withoutChangedValues(expected), withoutChangedValues(actual), known(step));
+        const all = differences(comparable(expected), comparable(actual), known(step));
         const isIntended = (line: string): boolean =>
-          intendedDifferences.some(([pattern]) => pattern.test(`${describeStep(step)} ${line}`));
+          intended.some(([pattern]) => pattern.test(`${describeStep(step)} ${line}`));
         const found = error === undefined ? all.filter((line) => !isIntended(line)) : [error];
         if (found.length === 0) return [];
         const title = `${name}.jsonl:${index + 1}: ${describeStep(step)}`;

@@ -22,7 +22,7 @@ test("every command and flag exists and takes the same arguments", async () => {
   }
   const found = differences(release.interface.commands, commands);
   assert.deepEqual(
-    found.filter((line) => !removedNames.test(line)),
+    found.filter((line) => !removedNames.some((pattern) => pattern.test(line))),
     [],
   );
 });

@@ -1,4 +1,5 @@
 /** Performs the action of a step and returns its raw result. */
+import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { Resolver } from "node:dns/promises";
 import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -103,6 +104,9 @@ export async function perform(action: Action, session: Session): Promise<Record<
     case "bmc":
       await serveBmc(readFileSync(action.file, "utf8"));
       return {};
+    case "connect-bmc":
+      execFileSync("ip", ["link", "set", "bmc0", "up"]);
+      return {};
     case "write":
       for (const [file, text] of Object.entries(action.files)) {
         mkdirSync(dirname(file), { recursive: true });
@@ -116,6 +120,14 @@ export async function perform(action: Action, session: Session): Promise<Record<
         writeFileSync(file, JSON.stringify({ initrdFeatures: ["tls"], ...manifest }));
       }
       return {};
+    case "copy-ledger": {
+      const [header = "", ...entries] = readFileSync(action.from, "utf8").split("\n");
+      const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+      const lines = [header.replace(/[\da-f-]{36}/, bootId), ...entries];
+      mkdirSync(dirname(action.to), { recursive: true });
+      writeFileSync(action.to, lines.join("\n"), { mode: 0o600 });
+      return {};
+    }
     case "remove":
       for (const file of action.files) rmSync(file, { recursive: true });
       return {};

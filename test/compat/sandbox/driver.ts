@@ -98,7 +98,8 @@ async function runStep(template: Step, session: Session): Promise<Json> {
     }
     if (before !== undefined) result["effects"] = effectsOf(before, await readInventory());
     for (const [name, field] of Object.entries(step.save ?? {})) {
-      variables[name] = String((result["json"] as Record<string, string | number>)[field] ?? "");
+      const fields = result["json"] ?? { stdout: (result["stdout"] as string).trim() };
+      variables[name] = String((fields as Record<string, string | number>)[field] ?? "");
     }
     return normalize(result);
   } catch (error) {
@@ -126,9 +127,6 @@ for (const [name, steps] of Object.entries(job.suites)) {
   process.env["COMPAT_CLOCK"] = clockStartingAt(outcome.state.savedAtMs + 1000);
   const results: Json[] = [];
   for (const step of steps) {
-    // The recorded set-up expects a reply from the address of a BMC, which the steps before it give out as a free one.
-    if (isSetup && step.kind === "node" && isObject(step.body) && step.body["takesTasks"] === true)
-      execFileSync("ip", ["link", "set", "bmc0", "up"]);
     const result = await runStep(step, session);
     results.push(result);
     // Without a head, each remaining step would only wait for its timeout.

@@ -8,10 +8,24 @@ import {
   credential,
   disableAgent,
   disableSlurm,
+  fullConfiguration,
   shortReport,
   versions,
 } from "./setup.ts";
-import { change, cli, exec, fails, node, read, rejected, shapeOnly, start, stop, write } from "./steps.ts";
+import {
+  api,
+  change,
+  cli,
+  exec,
+  fails,
+  node,
+  read,
+  rejected,
+  shapeOnly,
+  start,
+  stop,
+  write,
+} from "./steps.ts";
 
 export const invalidClusterFile = `version: 1
 groups:
@@ -126,11 +140,13 @@ const withoutHead: Step[] = [
   fails(cli("import --from csv missing.csv")),
   cli("import nodes.csv dhcpd.conf --column ignore=rack --verbose --json"),
   fails(cli("import nodes.csv --sheet rack1")),
+  cli("import nodes.csv --encoding windows-1252 --json"),
 
   cli(`build-image busybox --force ${imageFlags} --dry-run --json`),
   fails(cli("build-image missing --dry-run")),
   cli("build-image busybox --update --tag canary --dry-run --json"),
   cli(`diff-images base base@${versions[1]} --architecture amd64 --image-store ${root}/images --json`),
+  cli(`diff-images base base@${versions[0]} --files --json`),
   fails(cli("diff-images base missing")),
   fails(cli("build-image busybox --architecture sparc")),
   cli(`import-image other ${root}/shared --definition busybox ${imageFlags} --dry-run --json`),
@@ -145,6 +161,8 @@ const withoutHead: Step[] = [
   fails(cli("simulate")),
   fails(cli("simulate --nodes 1 --firmware amiga")),
 ];
+
+const recordedMac = "52:54:00:00:00:08";
 
 const reading: Step[] = [
   exec("provision status --json"),
@@ -162,6 +180,8 @@ const reading: Step[] = [
     "list-images",
     "history --limit 2",
     "history 3",
+    "history --node remote",
+    "diff-nodes n002 n003",
     "events n003 --limit 3",
     "why n001",
     "why n[001-002]",
@@ -184,6 +204,13 @@ const reading: Step[] = [
     "why missing",
     "render missing",
   ].map((line) => fails(cli(line))),
+  api("GET /api/v1/nodes/n002/differences?other=n003"),
+  api("GET /api/v1/why?range=n003"),
+  { kind: "dhcp", mac: recordedMac },
+  shapeOnly(cli(`why ${recordedMac} --packets --json`)),
+  cli(`why ${recordedMac} --pcap packets.pcapng`),
+  shapeOnly(api(`GET /api/v1/why/${recordedMac}/packets`)),
+  shapeOnly(api(`GET /api/v1/why/${recordedMac}/pcap`)),
   cli("completion words"),
   fails(exec("provision events -f --limit 1 --json", { until: "line" })),
   fails(exec("provision serve")),
@@ -272,6 +299,7 @@ const cluster: Step[] = [
   exec("provision plan - --json", { input: clusterFile }),
   cli("plan small.yaml --merge --json"),
   cli("apply small.yaml --merge --dry-run --json"),
+  cli("apply small.yaml --merge --bmc-moved --dry-run --json"),
   fails(cli("plan invalid.yaml")),
   fails(cli("plan missing.yaml")),
   rejected(cli("apply conflict.yaml --yes --force")),
@@ -282,6 +310,7 @@ const cluster: Step[] = [
   change(cli("apply small.yaml --yes --force --plan {{plan}} --json")),
   change(cli("apply small.yaml --json")),
   change(cli("rollback 8 --dry-run --json")),
+  cli("rollback 8 --bmc-moved --dry-run --json"),
   rejected(cli("rollback 8")),
   rejected(cli("rollback 999")),
   rejected(cli("rollback last")),
@@ -303,4 +332,7 @@ export const commands: Step[] = [
   start("serve --proxy --interface-timeout 60"),
   shapeOnly(cli("status --json")),
   stop,
+
+  write({ "provision.yaml": fullConfiguration }),
+  exec("provision serve --reserve-port"),
 ];

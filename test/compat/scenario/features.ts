@@ -66,6 +66,9 @@ const power: Step[] = [
     cli(`power ${line} --dry-run --json`),
     cli(`power ${line} --parallel 2 --stagger 0 --json`),
   ]),
+  cli("power cycle n006 --force --dry-run --json"),
+  // A machine that is off cannot be reset.
+  fails(cli("power reset n006 --force --dry-run --json")),
   fails(cli("power status n[001,006] --parallel 1 --json")),
   fails(cli("power off missing")),
   apiAs("viewer", "GET /api/v1/power?range=n006"),

@@ -1,7 +1,7 @@
 /** Discovery, BMC accounts and inventories, rack checks, recovery, mirrors and image files. */
 import type { Step } from "../fixtures.ts";
 import { root } from "../sandbox/layout.ts";
-import { incidents, rackConfiguration, rackReport, withoutSwitches } from "./setup-rack.ts";
+import { incidents, rackConfiguration, rackReport, taskRequest, withoutSwitches } from "./setup-rack.ts";
 import { bootUp, versions } from "./setup.ts";
 import { api, apiAs, change, cli, fails, node, read, shapeOnly, start, write } from "./steps.ts";
 
@@ -129,7 +129,7 @@ export const rack: Step[] = [
   start(),
   ...bootUp(9, secondCredential),
   node(9, "POST /report", secondCredential, rackReport),
-  node(9, "POST /task", secondCredential, {}),
+  node(9, "POST /task", secondCredential, taskRequest),
   ...bmcs,
   ...rackCheck,
   ...hardware,

@@ -65,7 +65,6 @@ nodes:
 
 export const rackReport = {
   ...shortReport,
-  takesTasks: true,
   hardware: {
     ...fullReport.hardware,
     nics: fullReport.hardware.nics.map((nic) => ({ ...nic, mac: "52:54:00:00:00:09" })),
@@ -78,6 +77,8 @@ export const rackReport = {
     identifiers: { cpus: [], devices: ["pci:v00008086d0000100Esv00001AF4sd00001100bc02sc00i00"] },
   },
 };
+
+export const taskRequest = { kinds: ["bmc"] };
 
 export const incidents = {
   id: "0b0e7f0c-5c3a-4c57-9d0e-3f6f1f6d2a11",
@@ -106,11 +107,12 @@ export const setupRack: Step[] = [
   node(9, "POST /phase", "first-credential", { phase: "failed", message: "the root is gone" }),
   ...bootUp(9),
   node(9, "POST /incidents", credential(9), incidents),
+  { kind: "connect-bmc" },
   node(9, "POST /report", credential(9), rackReport),
 
   // The node sets up its BMC, and the head logs in with the new password.
   { kind: "bmc", file: "test.pem" },
-  { ...polls(node(9, "POST /task", credential(9), {})), save: { task: "id" } },
+  { ...polls(node(9, "POST /task", credential(9), taskRequest)), save: { task: "id" } },
   node(9, "POST /task-result", credential(9), { id: "{{task}}", mac: "52:54:00:bb:00:09" }),
   polls(api("GET /api/v1/nodes/n009/bmc-login")),
   node(9, "POST /phase", credential(9), { phase: "stopping" }),

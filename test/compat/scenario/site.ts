@@ -2,6 +2,7 @@
 import { hash } from "node:crypto";
 import type { Step } from "../fixtures.ts";
 import { root } from "../sandbox/layout.ts";
+import { storeJobs, waitForAgent } from "./jobs.ts";
 import { configuration, fullConfiguration, slurmImageFiles, versions } from "./setup.ts";
 import { api, change, cli, exec, fails, read, shapeOnly, start, stop, write } from "./steps.ts";
 
@@ -26,12 +27,16 @@ groups:
     image: work
     settings:
       slurm: { enabled: true }
+      ntpServers: [time.test, 10.77.0.123]
+      hosts: { license.test: 192.0.2.50 }
+      rootPassword: "$6$salt$${"x".repeat(86)}"
       bmc: { password: { from: password.txt } }
       variables: { rack: r1, row: null, driver: 12.40, licenses: [matlab, ansys] }
       files:
         /etc/motd: { template: variables }
         /etc/key: { from: key.txt }
         /etc/scratch: { link: /scratch }
+        /etc/gshadow: { content: "root:*::", mode: "0640", replacesGenerated: true }
 nodes:
   n001:
     macs: ["52:54:00:00:00:01"]
@@ -81,7 +86,6 @@ echo - left >>runs.yaml
 `;
 
 const list = `mexec --list site/tasks.txt --chdir ${root}/site --nodes head --jobs 1`;
-const waitForAgent: Step = { kind: "wait", file: "run/agent.sock" };
 
 const images = [...slurmImageFiles(versions[1]), ...slurmImageFiles(versions[2])];
 
@@ -129,7 +133,7 @@ export const setupSite: Step[] = [
   cli("drain n002 --reason fan --no-wait --json"),
   fails(shapeOnly(cli("check-rack n001 --no-speed-tests --json"))),
 
-  waitForAgent,
+  ...storeJobs,
   fails(exec(list, { untilFile: "site/waiting" })),
   read("site/runs.yaml"),
   stop,
@@ -144,6 +148,7 @@ export const storedSite: Step[] = [
   fails(cli("status --check")),
   start(),
   api("GET /api/v1/cluster"),
+  api("GET /api/v1/cluster?secrets=true"),
   api("GET /api/v1/job-rules"),
   cli("plan site --json"),
   api("GET /api/v1/cluster/files"),
@@ -158,6 +163,7 @@ export const storedSite: Step[] = [
   api("GET /api/v1/history/1/files"),
   api("GET /api/v1/nodes/n001/render"),
   api("GET /api/v1/rack-check"),
+  api("GET /api/v1/jobs?id={{failedJob}}"),
   shapeOnly(cli("health notify --json")),
   shapeOnly(api("POST /api/v1/test-notification", { dryRun: true })),
   shapeOnly(cli("health notify --dry-run --json")),
@@ -178,6 +184,8 @@ export const storedSite: Step[] = [
   }),
   api("POST /api/v1/one-time-boots", { range: "n002", kind: "kernel", program }),
   cli("boot-once n002 --cancel --json"),
+  api("POST /api/v1/one-time-boots/shell", { range: "n002", dryRun: true }),
+  cli("boot-once n002 --shell --yes --json"),
 
   // Only the four tasks that are not done run again.
   waitForAgent,

@@ -6,6 +6,7 @@ import { storedAccounts, storedBackup, storedFeatures } from "./stored-features.
 import { commands } from "./commands.ts";
 import { tools } from "./tools.ts";
 import { inventoryByCli } from "./inventory.ts";
+import { storedJobs } from "./jobs.ts";
 import { operations, storedOperations } from "./operations.ts";
 import { rack, storedRack } from "./rack.ts";
 import { setup } from "./setup.ts";
@@ -22,6 +23,7 @@ export const suites: Record<string, Step[]> = {
   "stored-operations": storedOperations,
   "stored-rack": storedRack,
   "stored-site": storedSite,
+  "stored-jobs": storedJobs,
   "inventory-cli": inventoryByCli,
   commands,
   tools,

@@ -94,6 +94,7 @@ export const tools: Step[] = [
   fails(exec("mexec --list tasks.txt -n head -j 1 --json")),
   exec("mexec --list tasks.txt --dry-run", text),
   exec("mexec --list tasks.txt --fresh --dry-run", text),
+  exec("mexec --list tasks.txt --keep-finished --dry-run", text),
   exec("mexec --list tasks.txt --migratable --dry-run", text),
   exec("mexec --list - -n head --output results --json", { input: "true\n" }),
   fails(
