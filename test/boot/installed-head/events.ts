@@ -28,7 +28,7 @@ export const events: Steps = {
     await head.run("apt-get install -y /opt/new.deb");
     await head.waitUntilServing();
     assert.equal(JSON.parse(await head.run(request("status"))).version, newVersion);
-    await head.run(`test -s ${tuningFile}`);
+    await head.soon(`test -s ${tuningFile}`);
     await head.waitForJobs();
   },
 

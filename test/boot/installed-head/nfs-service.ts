@@ -42,7 +42,7 @@ export const nfsService: Steps = {
     const report = await head.run("! provision doctor");
     await head.run(removeOwnExports);
     assert.match(report, /fsid=0/);
-    assert.match(report, new RegExp(`/etc/exports\\b.*\\b${line}\\b|\\b${line}\\b.*/etc/exports`));
+    assert.ok(report.includes(`/etc/exports:${line}`), report);
     await head.soon("provision status");
   },
 

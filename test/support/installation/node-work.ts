@@ -47,6 +47,8 @@ export class NodeWork {
     const work = new NodeWork(head, name);
     const start = (prefix: string, program: string, output: string): string =>
       `setsid -f ${prefix} perl -e ${shellQuoted(program)} ${work.#file} ${work.#state} >${output} 2>>errors </dev/null`;
+    // A job can run before the node has received the account.
+    await head.soonOnNode("id ada");
     await head.onNode(`mkdir ${work.#state}; cd ${work.#state}
       ${start("setpriv --reuid ada --regid ada --init-groups", writer, "written")}
       ${start("", reader, "read")}`);
