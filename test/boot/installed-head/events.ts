@@ -116,12 +116,11 @@ PROGRAM
   },
 
   "chrony, dnsmasq and libvirt are installed": async ({ head }) => {
-    // A standard installation of Debian has no systemd-resolved, which would keep dnsmasq from its port.
-    await head.run("systemctl disable --now systemd-resolved; rm /etc/resolv.conf; touch /etc/resolv.conf");
     await head.run(
       "DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends /opt/packages/*.deb",
     );
-    await head.run("virsh net-autostart default; virsh net-start default; systemctl is-active chrony");
+    await head.run(`systemctl is-active chrony; virsh net-autostart default
+      virsh net-list --name | grep -qx default || virsh net-start default`);
     await checkServices(head);
     await head.restartService();
     await checkServices(head);

@@ -51,9 +51,12 @@ export class TutorialHead {
       { path: "/opt/images", source: images.store },
       // The reader confirms the node's host key.
       { path: "/root/.ssh/config", content: "StrictHostKeyChecking no\nUserKnownHostsFile /dev/null\n" },
+      { path: "/etc/resolv.conf", content: "" },
       ...(more.files ?? []),
     ];
-    const disk = { ...more, packages: headPackages, files, script: "systemctl disable haproxy" };
+    // A standard installation of Debian has no systemd-resolved, which would hold a DNS port.
+    const script = "systemctl disable haproxy systemd-resolved";
+    const disk = { ...more, packages: headPackages, files, script };
     mkdirSync(images.files, { recursive: true });
     const head = new TutorialHead(await HeadVm.start(images.files, disk, { nodesOnEth1: true }));
     await head.soon("systemctl is-system-running --wait");
@@ -107,9 +110,9 @@ export class TutorialHead {
       return output;
     }
     if (command.startsWith("su ")) {
-      await this.waitForJobs();
-      // n002 is off, so the command must name it and fail.
-      return this.run(`! ${command} 2>/tmp/skipped && grep -q 'n002: skipped' /tmp/skipped`);
+      // n002 is off, so the command must name it and fail. n001 takes jobs a moment after it is up.
+      return this.soon(`! ${command} >/tmp/output 2>/tmp/skipped &&
+        grep -q 'n002: skipped' /tmp/skipped && grep -qx n001 /tmp/output && cat /tmp/output`);
     }
     return this.run(command);
   }
