@@ -52,7 +52,7 @@ export function nfsComponent(config: Config, nfs: NfsServer): Component {
 export function nfsProblems(nfs: NfsServer): BootProblem[] {
   const { state, message, problems } = nfs.status();
   const named = problems
-    .filter(({ kind }) => kind === (state === "running" ? "root-export" : "nfs-service"))
+    .filter(({ kind }) => kind === "nfs-service" || (kind === "root-export" && state === "running"))
     .map((problem): BootProblem => ({
       stops: "root",
       message: problem.text,

@@ -76,8 +76,8 @@ export function exportEntries(
  * of the head, also on file systems without a UUID. `subtree_check`: without it, a guessed file handle reaches any file
  * on the same file system. It changes the handle of a file that is moved to another directory (open-files.ts), so it is omitted
  * for a writable export that is a whole file system. A root file has its own file system, and needs no check either.
- * `mountpoint`: until a file system is mounted after a reboot, mountd delays requests instead of rejecting them or serving the
- * directory below it (support/export/cache.c of nfs-utils).
+ * `mountpoint`: until the head has mounted a root file after a reboot, mountd delays requests instead of rejecting them
+ * (support/export/cache.c of nfs-utils).
  */
 function exportOptions(directory: ExportedDirectory, isWholeFileSystem: boolean): string {
   return [
@@ -91,7 +91,7 @@ function exportOptions(directory: ExportedDirectory, isWholeFileSystem: boolean)
     (directory.access === "rw" || directory.isRootFile) && isWholeFileSystem
       ? "no_subtree_check"
       : "subtree_check",
-    ...(directory.isRootFile || isWholeFileSystem ? ["mountpoint"] : []),
+    ...(directory.isRootFile ? ["mountpoint"] : []),
     `fsid=${identityOfPath(directory.path)}`,
   ].join(",");
 }

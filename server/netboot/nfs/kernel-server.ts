@@ -10,7 +10,7 @@ import type { NfsClients } from "./clients.ts";
 import type { NfsExports } from "./exports.ts";
 import type { KernelBackend } from "./kernel.ts";
 import { threadsFor } from "./kernel-plan.ts";
-import { lockRecorder } from "./lock-records.ts";
+import { lockRecorder, recorderProblem } from "./lock-records.ts";
 import { type ExportFiles, otherExports } from "./machine-exports.ts";
 import { isInService, noService, type ServiceState } from "./machine-service.ts";
 import { OpenFiles } from "./open-files.ts";
@@ -20,8 +20,6 @@ import { ServiceMonitor } from "./service-monitor.ts";
 import { writeTuning } from "./service-tuning.ts";
 
 const tuningIntervalMs = 5000;
-/** The search for daemons reads every process of the machine. */
-const searchIntervalMs = 15_000;
 
 export type KernelServerDeps = {
   backend: KernelBackend;
@@ -48,8 +46,7 @@ export class KernelServer implements RunningServer {
   #recorder: Supervisor | undefined;
   #observer: ServiceMonitor | undefined;
   #openFiles: OpenFiles | undefined;
-  #loops: Loop[] = [];
-  #lacksRecorder = false;
+  #tuning: Loop | undefined;
 
   constructor(deps: KernelServerDeps) {
     this.#deps = deps;
@@ -75,13 +72,15 @@ export class KernelServer implements RunningServer {
     await this.#openFiles.start();
 
     if (owner === "service") {
-      this.#observer = new ServiceMonitor({ threads: backend.threads, service, probe, log });
+      this.#observer = new ServiceMonitor({
+        backend,
+        hasRecorder: () => daemonsNamed("nfsdcld").length > 0,
+        service,
+        probe,
+        log,
+      });
       await backend.prepare();
       await this.#observer.start();
-      const failure = "cannot look for the daemons of the machine's NFS service";
-      this.#loops.push(
-        every({ pauseMs: searchIntervalMs, now: true, log, failure }, () => this.#findDaemons()),
-      );
     } else {
       this.#own = this.#deps.supervised();
       this.#recorder = lockRecorder(directory, searchPath, log);
@@ -93,7 +92,7 @@ export class KernelServer implements RunningServer {
     // An enabled service becomes the owner at the next reboot, even if the head is now.
     if (!isInService(state)) return rmSync(this.#deps.tuningFile, { force: true });
     const failure = "cannot write the settings of the machine's NFS service";
-    this.#loops.push(every({ pauseMs: tuningIntervalMs, now: true, log, failure }, () => this.#tune()));
+    this.#tuning = every({ pauseMs: tuningIntervalMs, now: true, log, failure }, () => this.#tune());
   }
 
   async stop(): Promise<void> {
@@ -120,25 +119,14 @@ export class KernelServer implements RunningServer {
   }
 
   problems(): HeadProblem[] {
-    const stopped = this.#observer?.problem();
-    if (stopped !== undefined) return [stopped];
-    const failure = this.#lacksRecorder ? "nfsdcld is not running" : this.#recorder?.status().message;
-    if (failure === undefined) return [];
-    const text = `locks will not survive a restart: ${failure}`;
-    const remedy = this.#lacksRecorder ? "systemctl start nfsdcld" : undefined;
-    return [{ kind: "nfs-recovery", subject: "recorder", text, remedy }];
+    const failure = this.#recorder?.status().message;
+    return [this.#observer?.problem() ?? [], failure === undefined ? [] : recorderProblem(failure)].flat();
   }
 
   async #stopLoops(): Promise<void> {
-    for (const loop of this.#loops.splice(0)) await loop.stop();
+    await this.#tuning?.stop();
     await this.#observer?.stop();
     await this.#openFiles?.stop();
-  }
-
-  #findDaemons(): void {
-    const { backend } = this.#deps;
-    backend.findForeign?.();
-    this.#lacksRecorder = backend.threads() > 0 && daemonsNamed("nfsdcld").length === 0;
   }
 
   #tune(): void {

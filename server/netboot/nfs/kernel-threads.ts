@@ -46,7 +46,7 @@ export class KernelThreads {
   chooseOwner(service: ServiceState): ServerOwner {
     if (!isInService(service) || this.#areOurs()) return "head";
     const isIdle = this.count() === 0 && service.activity !== "changing";
-    if (isIdle && this.#wereOurs()) {
+    if (isIdle && this.#wereOurs(service)) {
       this.#write(this.#texts.stopped);
       return "head";
     }
@@ -116,9 +116,10 @@ export class KernelThreads {
   }
 
   /** Returns true if a head has started and stopped the last threads of this boot. */
-  #wereOurs(): boolean {
+  #wereOurs(service: ServiceState): boolean {
     if (this.hasRecord()) return readOrEmpty(this.#record) === this.#texts.stopped;
-    // Without a record, the kernel still has the settings with which the last threads ran.
+    // Without a record, an active service has not stopped its own threads, and the kernel still has the settings of the last ones.
+    if (service.activity === "running") return true;
     const setting = (name: string): string => readOrEmpty(path.join(this.#deps.control, name)).trim();
     return (
       setting("nfsv4gracetime") === String(graceSeconds) && setting("versions").split(" ").includes("-3")

@@ -47,6 +47,8 @@ export type KernelBackend = NfsBackend & {
   /** Decides who owns the server. Without this call, the head does. */
   chooseOwner: (service: ServiceState) => ServerOwner;
   threads: () => number;
+  /** Makes the requests that need rpc.mountd wait for the next 30 s, instead of failing. */
+  holdRequests: () => void;
   /** Returns the open files of the processes that `findForeign` has found last. */
   foreignFiles: () => string[];
   /** Returns true if the last `release` with this state directory has left the exports in place. */
@@ -144,10 +146,6 @@ export function kernelBackend(options: {
     removeExportsFile();
   };
   let foreign: ProcessIdentity[] = [];
-  const findForeign = (): ProcessIdentity | undefined => {
-    foreign = daemonsNamed("rpc.mountd", "nfsv4.exportd").filter(({ pid }) => !runsCommand(pid, plan.mountd));
-    return foreign[0];
-  };
   return {
     name: "kernel",
     command: plan.mountd,
@@ -155,7 +153,12 @@ export function kernelBackend(options: {
     logFile: path.join(directory, "mountd.log"),
     // Two mountd processes can derive different file handles for the parents of an export, and every mount then fails
     // as stale (support/export/v4root.c of nfs-utils before 3.1.2).
-    findForeign,
+    findForeign: () => {
+      foreign = daemonsNamed("rpc.mountd", "nfsv4.exportd").filter(
+        ({ pid }) => !runsCommand(pid, plan.mountd),
+      );
+      return foreign[0];
+    },
     foreignFiles: () => foreign.flatMap(({ pid }) => openFilesOf(pid)),
     // On SIGTERM, mountd would also remove the machine's own one from rpcbind, where NFSv3 clients look for it.
     stopMs: 0,
@@ -164,6 +167,7 @@ export function kernelBackend(options: {
       return owner;
     },
     threads: () => threads.count(),
+    holdRequests: () => announceMountd(control),
     prepare: async () => {
       if (owner === "service") threads.checkPort();
       else if (!existsSync(path.join(control, "threads"))) {
@@ -181,9 +185,7 @@ export function kernelBackend(options: {
       return hasChanged;
     },
     refusals: () => refusals,
-    explain: () =>
-      rootExplanation(files) ??
-      (owner === "service" && findForeign() === undefined ? missingMountd : undefined),
+    explain: () => rootExplanation(files),
     release: async () => {
       await threads.stop();
       // A server without the exports rejects a node's reads, and squashfs caches those errors. The machine's own NFS
@@ -201,11 +203,6 @@ export function kernelBackend(options: {
     },
   };
 }
-
-const missingMountd: Explanation = {
-  message: "rpc.mountd is not running",
-  hint: "systemctl restart nfs-server",
-};
 
 function rootExplanation(files: ExportFiles): Explanation | undefined {
   const root = replacedRoot(otherExports(files));

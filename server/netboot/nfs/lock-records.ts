@@ -11,6 +11,7 @@ import {
   run,
 } from "../../base/os/processes.ts";
 import { Supervisor } from "../../base/os/supervisor.ts";
+import type { HeadProblem } from "../../state/problems/open-problem.ts";
 
 /** Debian's mount point for the file system through which the kernel reaches nfsdcld. */
 const pipeDirectory = "/run/rpc_pipefs";
@@ -42,6 +43,10 @@ export function lockRecorder(directory: string, searchPath: string, log: Log): S
     },
     log,
   );
+}
+
+export function recorderProblem(failure: string): HeadProblem {
+  return { kind: "nfs-recovery", subject: "recorder", text: `locks will not survive a restart: ${failure}` };
 }
 
 /** Returns true once nfsdcld has opened its database and watches for the kernel's pipe. The kernel waits only 1 s for that. */

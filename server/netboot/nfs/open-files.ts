@@ -30,7 +30,9 @@ const pauseFactor = 20;
 const maxPauseMs = 60_000;
 /** A file stays listed for this many rounds after it was last open, because nodes open their files again only after a server's start. */
 const keptRounds = 24;
+/** These limits keep a user with many open files from exhausting the head. */
 const maxFiles = 100_000;
+const maxListBytes = 16 * 1024 * 1024;
 
 /** Returns the command that looks up the listed files. Its time limit covers a link that leads to a hung file server. */
 export function lookUpCommand(list = openFilesList): Command {
@@ -72,8 +74,9 @@ export type OpenFilesDeps = {
 
 export class OpenFiles {
   readonly #deps: Required<OpenFilesDeps>;
-  /** The round in which each listed file was last open. */
-  readonly #lastRounds = new Map<string, number>();
+  /** Each listed file with the round in which it was last open. The key is its inode, or its path if a previous head has listed it. */
+  readonly #files = new Map<string, { path: string; round: number }>();
+  #listBytes = 0;
   #round = 0;
   #written = "";
   #loop: Loop | undefined;
@@ -86,7 +89,7 @@ export class OpenFiles {
   async start(): Promise<void> {
     const { list, run, log } = this.#deps;
     this.#written = readOrEmpty(list, "latin1");
-    for (const file of this.#written.split("\0").slice(0, -1)) this.#lastRounds.set(file, 0);
+    for (const file of this.#written.split("\0").slice(0, -1)) this.#add(file, file);
     if (this.#written !== "") await run(lookUpCommand(list));
     const pauseMs = (tookMs = 0): number => Math.min(maxPauseMs, Math.max(minPauseMs, pauseFactor * tookMs));
     this.#loop = every({ pauseMs, log, failure: "cannot list the files that nodes have open" }, async () => {
@@ -124,15 +127,28 @@ export class OpenFiles {
       const open = inodes.get(mount.device);
       if (open === undefined) continue;
       using paths = openInodePaths(directory, mount.type);
-      for (const file of await mapInSlices(open.values().take(maxFiles), paths.pathOf))
-        if (file !== undefined && isWithin(directory, file)) this.#lastRounds.set(file, this.#round);
+      await mapInSlices(open.values().take(maxFiles), (inode) => {
+        const file = paths.pathOf(inode);
+        if (file !== undefined && isWithin(directory, file)) this.#add(`${mount.device}:${inode}`, file);
+      });
     }
-    for (const [file, round] of this.#lastRounds)
-      if (this.#round - round > keptRounds) this.#lastRounds.delete(file);
+    for (const [key, { round }] of this.#files) if (this.#round - round > keptRounds) this.#remove(key);
+  }
+
+  #add(key: string, file: string): void {
+    const addedBytes = file.length - (this.#files.get(key)?.path.length ?? 0);
+    if (this.#listBytes + addedBytes > maxListBytes) return;
+    this.#listBytes += addedBytes;
+    this.#files.set(key, { path: file, round: this.#round });
+  }
+
+  #remove(key: string): void {
+    this.#listBytes -= this.#files.get(key)?.path.length ?? 0;
+    this.#files.delete(key);
   }
 
   #save(): void {
-    const text = [...this.#lastRounds.keys()].map((file) => `${file}\0`).join("");
+    const text = [...this.#files.values()].map((file) => `${file.path}\0`).join("");
     if (text === this.#written) return;
     if (text === "") rmSync(this.#deps.list, { force: true });
     else replaceFile(this.#deps.list, Buffer.from(text, "latin1"), { mode: 0o600 });
@@ -140,14 +156,19 @@ export class OpenFiles {
   }
 }
 
-/** Returns the inodes that clients have open, by their device in the form of mountinfo (fs/nfsd/nfs4state.c, nfs4_show_open). */
-async function openInodes(control: string): Promise<Map<string, Set<bigint>>> {
+/**
+ * Returns the inodes that clients have open, by their device in the form of mountinfo (nfs4_show_open in fs/nfsd/nfs4state.c). A client
+ * with a write delegation opens and moves the file without the server's knowledge of the open.
+ */
+export async function openInodes(control: string): Promise<Map<string, Set<bigint>>> {
   const inodes = new Map<string, Set<bigint>>();
   const clients = path.join(control, "clients");
   for (const client of await readdir(clients).catch(() => [])) {
     // A client can leave meanwhile.
     const states = await readFile(path.join(clients, client, "states"), "latin1").catch(() => "");
-    const opens = states.matchAll(/\{ type: open, [^"]*superblock: "([\da-f]+):([\da-f]+):(\d+)"/g);
+    const opens = states.matchAll(
+      /\{ type: (?:open|deleg, access: r?w), [^"]*superblock: "([\da-f]+):([\da-f]+):(\d+)"/g,
+    );
     for (const [, major = "", minor = "", inode = ""] of opens) {
       const device = `${Number.parseInt(major, 16)}:${Number.parseInt(minor, 16)}`;
       inodes.getOrInsert(device, new Set()).add(BigInt(inode));

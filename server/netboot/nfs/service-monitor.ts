@@ -2,15 +2,20 @@ import type { Log } from "../../base/lib/log.ts";
 import { every, type Loop } from "../../base/os/every.ts";
 import type { SupervisorStatus } from "../../base/os/supervisor.ts";
 import type { HeadProblem } from "../../state/problems/open-problem.ts";
+import type { KernelBackend } from "./kernel.ts";
+import { recorderProblem } from "./lock-records.ts";
 import type { ServiceState } from "./machine-service.ts";
 import type { Probe } from "./probe.ts";
 
 const checkIntervalMs = 3000;
 /** A busy server may miss a check. */
 const missedChecks = 3;
+/** The search for the daemons reads every process of the machine, so a good result holds for this many checks. */
+const checksPerSearch = 5;
 
 export type ServiceMonitorDeps = {
-  threads: () => number;
+  backend: Pick<KernelBackend, "threads" | "findForeign" | "holdRequests">;
+  hasRecorder: () => boolean;
   service: () => Promise<ServiceState>;
   probe: Pick<Probe, "alive">;
   log: Log;
@@ -22,6 +27,7 @@ export class ServiceMonitor {
   #state: "starting" | "running" | "failed" = "starting";
   #problem: HeadProblem | undefined;
   #misses = 0;
+  #checksUntilSearch = 0;
   #loop: Loop | undefined;
 
   constructor(deps: ServiceMonitorDeps) {
@@ -50,7 +56,8 @@ export class ServiceMonitor {
   }
 
   async check(signal?: AbortSignal): Promise<void> {
-    const { threads, service, probe } = this.#deps;
+    const { backend, service, probe } = this.#deps;
+    const { threads } = backend;
     if (threads() === 0) {
       const { activity } = await service();
       // The service may have finished its start while systemd answered.
@@ -59,14 +66,34 @@ export class ServiceMonitor {
         ? this.#fail("is active, but its server has stopped", "systemctl restart nfs-server")
         : this.#fail(activity === "failed" ? "has failed" : "is stopped", "systemctl start nfs-server");
     }
+    const missing = this.#missingDaemon();
+    if (missing === "rpc.mountd") {
+      // systemd does not restart it. Without it, the kernel soon rejects the nodes' requests.
+      backend.holdRequests();
+      return this.#fail("has lost its rpc.mountd", "systemctl restart nfs-server");
+    }
     const result = await probe.alive({ signal });
     this.#misses = result.ok ? 0 : this.#misses + 1;
-    if (result.ok) return this.#set("running");
+    const unrecorded = missing && {
+      ...recorderProblem("nfsdcld is not running"),
+      remedy: "systemctl start nfsdcld",
+    };
+    if (result.ok) return this.#set("running", unrecorded);
     if (this.#misses >= missedChecks)
       this.#fail(
         `does not respond (${result.message})`,
         "check host, port and vers4 under [nfsd] in /etc/nfs.conf, then run systemctl restart nfs-server",
       );
+  }
+
+  #missingDaemon(): "rpc.mountd" | "nfsdcld" | undefined {
+    const { backend, hasRecorder } = this.#deps;
+    this.#checksUntilSearch -= 1;
+    if (this.#checksUntilSearch > 0) return undefined;
+    if (backend.findForeign?.() === undefined) return "rpc.mountd";
+    if (!hasRecorder()) return "nfsdcld";
+    this.#checksUntilSearch = checksPerSearch;
+    return undefined;
   }
 
   #fail(event: string, remedy: string): void {

@@ -13,7 +13,10 @@ const defaultSeconds = 90;
 
 export type Tuning = { threads: number; leaseSeconds: number; hasOtherExports: boolean };
 
-/** Other clients have no agent that notices a restart early, so they keep at least the default times. */
+/**
+ * Other clients have no agent that notices a restart early, so they keep at least the default times. Linux renews the longest lease
+ * after 80 s, which is within the default grace period.
+ */
 function tuningText({ threads, leaseSeconds, hasOtherExports }: Tuning): string {
   return [
     "# Written by Provision's head. To override a value, set it in /etc/nfs.conf or in another file of this directory.",

@@ -354,7 +354,8 @@ describe("the owner of the kernel's NFS server", () => {
     );
 
   it("is the machine's service if that is enabled or running", () => {
-    const ownerWith = (isEnabled, activity) => machine().backend.chooseOwner({ isEnabled, activity });
+    const ownerWith = (isEnabled, activity) =>
+      machine({ threads: activity === "running" ? 8 : 0 }).backend.chooseOwner({ isEnabled, activity });
     for (const activity of ["running", "stopped", "changing", "failed"])
       assert.equal(ownerWith(true, activity), "service", activity);
     assert.deepEqual(
@@ -406,14 +407,15 @@ describe("the owner of the kernel's NFS server", () => {
     assert.equal(restarted.backend.chooseOwner(running), "service");
   });
 
-  it("is the head if the kernel has the settings of its last threads, and no record says otherwise", () => {
+  it("is the head if it has evidently stopped the last threads, and no record says otherwise", () => {
     for (const [versions, grace, service, owner] of [
       ["-3 +4 +4.1 +4.2", 10, stopped, "head"],
       ["-3 +4 +4.1 +4.2", 10, running, "head"],
       ["-3 +4 +4.1 +4.2", 10, changing, "service"],
       ["-3 +4 +4.1 +4.2", 90, stopped, "service"],
       ["+3 +4 +4.1 +4.2", 10, stopped, "service"],
-    ]) {
+      ["+3 +4 +4.1 +4.2", 90, running, "head"],
+    ] as const) {
       const { backend, control } = machine();
       writeFileSync(path.join(control, "versions"), `${versions}\n`);
       writeFileSync(path.join(control, "nfsv4gracetime"), `${grace}\n`);

@@ -18,7 +18,7 @@ test("the service's state comes from systemd", async () => {
     ["deactivating", "disabled", "", { isEnabled: false, activity: "changing" }],
     ["failed", "masked", "", { isEnabled: false, activity: "failed" }],
     ["inactive", "", "", { isEnabled: false, activity: "stopped" }],
-  ])
+  ] as const)
     assert.deepEqual(await stateOf(`ActiveState=${active}\nUnitFileState=${file}\nJob=${job}`), expected);
   await assert.rejects(
     readService(async () => ({ exitCode: 1, output: "Connection timed out" }), true),
@@ -27,9 +27,14 @@ test("the service's state comes from systemd", async () => {
 });
 
 test("a service that does not serve is a problem with its cure, and a restart is none", async () => {
-  const machine = { threads: 16, activity: "running", responds: true };
+  const machine = { threads: 16, activity: "running", responds: true, daemons: ["mountd", "cld"], holds: 0 };
   const monitor = new ServiceMonitor({
-    threads: () => machine.threads,
+    backend: {
+      threads: () => machine.threads,
+      findForeign: () => machine.daemons.find((name) => name === "mountd"),
+      holdRequests: () => (machine.holds += 1),
+    },
+    hasRecorder: () => machine.daemons.includes("cld"),
     service: async () => ({ isEnabled: true, activity: machine.activity }),
     probe: { alive: async () => ({ ok: machine.responds, message: "ECONNREFUSED" }) },
     log: silentLog,
@@ -47,6 +52,12 @@ test("a service that does not serve is a problem with its cure, and a restart is
   assert.deepEqual(await after({ responds: false }), ["running", undefined]);
   await after({});
   assert.match((await after({})).join(), /^failed,check host, port/);
+
+  for (let count = 0; count < 5; count += 1) await after({ responds: true, daemons: [] });
+  assert.deepEqual(await after({}), ["failed", "systemctl restart nfs-server"]);
+  assert.ok(machine.holds > 0, "requests wait for a new mountd");
+  assert.deepEqual(await after({ daemons: ["mountd"] }), ["running", "systemctl start nfsdcld"]);
+  assert.deepEqual(await after({ daemons: ["mountd", "cld"] }), ["running", undefined]);
 });
 
 test("other exports count from files and from the running server", (t) => {
