@@ -15,6 +15,7 @@ import { apiChecks } from "../../server/admin/doctor/api-checks.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head/head-process.ts";
+import { cachedCompilerEnv } from "../support/jobs/cached-compiler.ts";
 import { createRack, type RackHost } from "../support/network/netns.ts";
 import { temporaryDirectory } from "../support/general/temporary.ts";
 import { leaseByUdhcpc } from "../support/dhcp/udhcpc.ts";
@@ -193,11 +194,13 @@ test("a command for a lab contacts nothing from outside the lab", async (t) => {
   const { certificate, key } = await createCertificate(directory, "api");
   const head = createHeadProcess(rack, directory, { nfsBackend: "none" });
   const api = { address: "0.0.0.0", tls: { certificate, key } };
-  const switches = { sw1: { address: "10.77.0.250", community: "example" } };
+  const credentials = join(directory, "snmp.yaml");
+  writeFileSync(credentials, "community: example\n", { mode: 0o600 });
+  const switches = { sw1: { address: "10.77.0.190", credentials } };
   appendFileSync(head.config, `\napi: ${JSON.stringify(api)}\nswitches: ${JSON.stringify(switches)}\n`);
   const config = `/run/${lab}/provision.yaml`;
   copyFileSync(head.config, config);
-  void rack.spawn(rack.head, [provisionCommand, "serve", "--config", config], { reject: false });
+  void rack.spawn(rack.head, [provisionCommand, "serve", "--config", config], { env: cachedCompilerEnv });
   const run = (host: RackHost, words: string[], env = {}) =>
     rack.exec(host, [provisionCommand, ...words], {
       reject: false,
