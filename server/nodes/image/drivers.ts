@@ -1,8 +1,7 @@
-import path from "node:path";
 import { type ImageVersion, referenceOf } from "../../state/model/image.ts";
 import { pathsText, Tree } from "./foreign-tree.ts";
 import { driverListPlace } from "./initrd/initrd.ts";
-import { addedModules, moduleDirectories, moduleName, presentModules } from "./initrd/kernel.ts";
+import { addedModules, moduleDirectories, moduleName, modulesOf, presentModules } from "./initrd/kernel.ts";
 
 // Finds the drivers that a version lacks. A module works only with the kernel that it was built for.
 
@@ -15,7 +14,7 @@ function driversOf({ root, kernelVersion }: Version): Drivers {
   const tree = new Tree(root);
   const addedTo = (modules: string): string[] => addedModules(tree, modules).map(moduleName);
   const directories = moduleDirectories(tree);
-  const modules = directories.find((each) => path.basename(each) === kernelVersion) ?? "/lib/modules/none";
+  const modules = modulesOf(tree, kernelVersion);
   const added = new Set(addedTo(modules));
   const stranded = new Set(directories.filter((each) => each !== modules).flatMap(addedTo));
   return { present: presentModules(tree, { modules }), added, stranded: stranded.difference(added) };

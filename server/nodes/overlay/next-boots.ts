@@ -9,6 +9,7 @@ import { namesText } from "../../state/model/names-text.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { bootsLocally } from "../../state/model/settings/local-boot.ts";
 import { BootFileCheck, type FileCheckDeps } from "./boot-file-check.ts";
+import { BootNicCheck } from "./boot-nic-check.ts";
 import type { NodeFiles } from "./node-files.ts";
 import type { BootPlan } from "../../netboot/boot/boot-plan.ts";
 
@@ -31,6 +32,7 @@ export type FileSearch = {
 /** Decides what keeps a node from booting. The list of problems, `reboot`, `why` and `doctor` all read its result. */
 export class NextBoots {
   readonly #deps: Deps;
+  readonly #bootNics: BootNicCheck;
   readonly #known = new Map<number, NextBootProblem>();
   /** A node is rendered once for each state of the inventory and the templates. */
   readonly #renderer = reconcile({
@@ -51,19 +53,22 @@ export class NextBoots {
 
   constructor(deps: Deps) {
     this.#deps = deps;
+    this.#bootNics = new BootNicCheck(deps);
   }
 
   /** Returns the first problem of each node that needs attention. An edit of a template can take half a second to be noticed. */
   async problems(nodes: readonly ClusterNode[]): Promise<NextBootProblems> {
     const { oneTimeBoots, tracker } = this.#deps;
-    const { problemsOf } = await this.search();
+    const { planOf, problemsOf } = await this.search();
+    const ofNics = await this.#bootNics.problems(nodes, planOf);
     const found = new Map<number, NextBootProblem>();
     await mapInSlices(nodes, (node) => {
       this.#known.delete(node.id);
       if (oneTimeBoots.pending(node) !== undefined) return;
       // Nodes are often added before their image is built, so the choice of image matters only for a node that runs one.
       const runsImage = tracker.stateOf(node).phase === "up" && tracker.bootFactsOf(node).image !== undefined;
-      const problem = problemsOf(node).find(
+      const ofNic = ofNics.get(node.id);
+      const problem = [...problemsOf(node), ...(ofNic ? [{ ...ofNic, summary: ofNic.message }] : [])].find(
         ({ stops, severity }) => severity !== "notice" && (runsImage || stops !== "script"),
       );
       if (problem === undefined) return;

@@ -1,8 +1,9 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { type Manifest, versionName } from "../../../server/nodes/image/manifest.ts";
 import { moveTag } from "../../../server/nodes/image/tags.ts";
 import { hostArchitecture } from "../../../server/state/model/image-architecture.ts";
+import { writeFiles } from "./apt-repository.ts";
 
 /** Writes minimal, untagged versions of an image to an image store, oldest first. */
 export function writeImageVersions(
@@ -54,4 +55,26 @@ export function addVersion(
   writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, "utf8")), builtAtMs, ...fields }));
   if (tag !== undefined) moveTag(store, name, { atMs: builtAtMs, tag, version });
   return `${name}@${version}`;
+}
+
+/** Like `addVersion`, with a kernel. `modules` maps the paths of its modules to their aliases. */
+export function addKernelVersion(
+  store,
+  name,
+  days,
+  tag,
+  { release, modules = {}, builtIn = [], files = {}, ...fields },
+) {
+  const reference = addVersion(store, name, days, tag, { kernelVersion: release, ...fields });
+  const aliases = Object.entries(modules).flatMap(([file, own]) =>
+    own.map((alias) => `alias ${alias} ${basename(file, ".ko")}\n`),
+  );
+  const root = join(store, reference.replace("@", "/"), "rootfs");
+  writeFiles(join(root, "usr/lib/modules", release), {
+    ...Object.fromEntries(Object.keys(modules).map((file) => [file, ""])),
+    "modules.alias": aliases.join(""),
+    "modules.builtin": builtIn.join("\n"),
+  });
+  writeFiles(root, files);
+  return reference;
 }

@@ -147,7 +147,7 @@ function checkKernel(check: Check, getsInitrd: boolean): void {
     report(kernel.modules, "all NIC drivers of the kernel have been removed");
 }
 
-const isNicDriver = (file: string): boolean =>
+export const isNicDriver = (file: string): boolean =>
   /\/drivers\/net\/(?:ethernet\/|usb\/|hyperv\/|vmxnet3\/|virtio|xen-netfront)/.test(file);
 
 /** Returns true if the kernel has a driver for a wired NIC, built in or as a module. */

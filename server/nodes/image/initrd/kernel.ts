@@ -23,6 +23,11 @@ export function moduleDirectories(tree: Tree): string[] {
   return tree.list(parent).map((version) => `${parent}/${version}`);
 }
 
+/** Returns the directory of one kernel's modules, which need not exist. */
+export function modulesOf(tree: Tree, version: string): string {
+  return moduleDirectories(tree).find((each) => path.basename(each) === version) ?? "/lib/modules/none";
+}
+
 /** Returns the kernels of a tree, the newest first. A directory of modules counts only if no kernel has its vmlinuz. */
 export function kernelsOf(tree: Tree): Kernel[] {
   const all = moduleDirectories(tree).map((modules): Kernel => {
@@ -96,7 +101,7 @@ export function onlyKernel(tree: Tree): Kernel {
   throw new AppError(
     "invalid",
     `expected exactly one kernel in the image's /usr/lib/modules, found ${kernels.length}${names}`,
-    { hint: "check the kernel packages in image.yaml" },
+    { hint: "name one kernel with --package or in the definition; --remove-package leaves out an added one" },
   );
 }
 

@@ -36,6 +36,16 @@ export function readModuleIndex(
   return index;
 }
 
+/** Returns the patterns of modules.alias by module name. */
+export function readModuleAliases(
+  tree: Pick<Tree, "text">,
+  { modules }: Pick<Kernel, "modules">,
+): Map<string, string[]> {
+  const lines = tree.text(`${modules}/modules.alias`).matchAll(/^alias (\S+) (\S+)$/gm);
+  const byName = Map.groupBy(lines, (line) => moduleName(line[2] ?? ""));
+  return new Map([...byName].map(([name, own]) => [name, own.map((line) => line[1] ?? "")]));
+}
+
 /** Returns true if depmod has run since the modules last changed. */
 export function isIndexCurrent(tree: Tree, kernel: Kernel): boolean {
   const index = readModuleIndex(tree, kernel);

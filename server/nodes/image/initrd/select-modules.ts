@@ -56,9 +56,8 @@ export function selectModules({ index, aliases }: ModuleSet, hardware: BootHardw
   const isBelowDrivers = (name: string): boolean =>
     !/^kernel\/(?!drivers\/)/.test(index.get(name)?.file ?? "");
 
-  const devices = hardware.devices.map(normalized);
   const present = closure([
-    ...drivers.values().filter((name) => matchesAny(aliases.get(name) ?? [], devices)),
+    ...drivers.values().filter((name) => matchesAny(aliases.get(name) ?? [], hardware.devices)),
     ...hardware.drivers.map(moduleName),
     ...hotplugDrivers,
     ...always,
@@ -85,7 +84,8 @@ export function selectModules({ index, aliases }: ModuleSet, hardware: BootHardw
 }
 
 /** Compares devices with the patterns of modules.alias, which have the wildcards of fnmatch(3). */
-function matchesAny(patterns: readonly string[], devices: readonly string[]): boolean {
+export function matchesAny(patterns: readonly string[], aliases: readonly string[]): boolean {
+  const devices = aliases.map(normalized);
   return patterns.map(normalized).some((pattern) => {
     // Comparing the fixed start first avoids compiling thousands of expressions.
     const [start = ""] = pattern.split(/[*?[]/, 1);

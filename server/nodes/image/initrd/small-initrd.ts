@@ -5,7 +5,7 @@ import { AppError, orUndefined } from "../../../base/lib/errors.ts";
 import { alignedArchives, firmwareListPlace, modprobeSettingsPlace } from "./initrd.ts";
 import { moduleName } from "./kernel.ts";
 import { microcodeFor } from "./microcode.ts";
-import { readModuleIndex } from "./module-index.ts";
+import { readModuleAliases, readModuleIndex } from "./module-index.ts";
 import type { ModuleSet, Selection } from "./select-modules.ts";
 
 // Cuts an image's initrd down to one kind of hardware. The index of modules stays complete, so that a missing driver is still requested.
@@ -37,16 +37,13 @@ export async function splitInitrd(bytes: Buffer): Promise<WholeInitrd> {
   // The image's settings may declare further soft dependencies.
   const withSettings = (place: string): string =>
     place.endsWith(".softdep") ? `${text(place)}\n${text(modprobeSettingsPlace)}` : text(place);
-  const aliases = Map.groupBy(text(`${directory}/modules.alias`).matchAll(/^alias (\S+) (\S+)$/gm), (line) =>
-    moduleName(line[2] ?? ""),
-  );
   return {
     microcode: early,
     common: bytes.subarray(first, last),
     files,
     directory,
     index: readModuleIndex({ text: withSettings }, { modules: directory }),
-    aliases: new Map([...aliases].map(([name, lines]) => [name, lines.map((line) => line[1] ?? "")])),
+    aliases: readModuleAliases({ text }, { modules: directory }),
     firmware: new Map(Object.entries(JSON.parse(text(firmwareListPlace)) as Record<string, string[]>)),
   };
 }
