@@ -180,7 +180,7 @@ function idProblems({ config, catalog }: ImageSchedulesDeps): HeadProblem[] {
     kind: "image-ids",
     subject: `${image.name} ${image.architecture}`,
     text: `${text}; it has no tag`,
-    remedy: `${idRemedy}; to accept the new IDs: ${promotion(image)}; to discard it: provision remove-image ${referenceOf(image)}`,
+    remedy: `${idRemedy}; to accept the new IDs: ${promotion(image, undefined, { force: true })}; to discard it: provision remove-image ${referenceOf(image)}`,
   }));
 }
 

@@ -8,6 +8,7 @@ import { parseContainerReference } from "./edit/container-reference.ts";
 import { isDerivedDefinition } from "./edit/derived-definition.ts";
 import { findDefinition, findSiteDefinition, type SiteDefinitions } from "./find-definition.ts";
 import { previousVersion, type Recipe, resolveRecipe } from "./recipe.ts";
+import { restoredAdditions } from "./saved-recipes.ts";
 import { readHistory } from "./tags.ts";
 import { createImageCatalog, findUnreadable, manifestOf, tagOfLink } from "./versions.ts";
 
@@ -68,7 +69,8 @@ export function findBase(
   const other = catalog.find(from);
   const isDefined = (): boolean =>
     (findSiteDefinition(options, from) ?? findDefinition(imageDefinitions, from)) !== undefined ||
-    (other !== undefined && manifestOf(other)?.additions?.from !== undefined);
+    (other !== undefined && manifestOf(other)?.additions?.from !== undefined) ||
+    restoredAdditions(store, from, currentTag)?.from !== undefined;
   if (isImageName(from) && isDefined()) return resolveRecipe({ name: from }, { ...options, tag: currentTag });
   if (other !== undefined) {
     throw new AppError(

@@ -38,8 +38,11 @@ export function idRefusal(formers: readonly ImageVersion[], image: ImageVersion)
 
 export const idRemedy = "give the accounts their former IDs with --uid and --gid, and build again";
 
-export function promotion(image: ImageVersion, tag = currentTag): string {
-  return `provision promote-image ${referenceOf(image)}${tag === currentTag ? "" : ` --tag ${tag}`}`;
+/** Returns the command that moves a tag. Only `current` needs `force`, because a promotion to another tag is not reviewed. */
+export function promotion(image: ImageVersion, tag = currentTag, { force = false } = {}): string {
+  const command = `provision promote-image ${referenceOf(image)}`;
+  if (tag !== currentTag) return `${command} --tag ${tag}`;
+  return force ? `${command} --force` : command;
 }
 
 /** Returns the newest versions that their IDs keep from a tag. One counts until it is removed, or until a tag of its image is set. */

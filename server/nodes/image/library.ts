@@ -19,6 +19,7 @@ import { sweepAddedFiles } from "./edit/added-files.ts";
 import { checkLabMayRemove } from "./lab-store.ts";
 import { removeVersions, sweepRemovals } from "./removal.ts";
 import { collectable } from "./retention.ts";
+import { reviewPromotion } from "./review.ts";
 import { checkStandbyHas } from "./standby.ts";
 import { imageArea } from "./store-areas.ts";
 import {
@@ -53,6 +54,9 @@ export type ImageUses = {
   ofReference: (reference: string, architecture?: ImageArchitecture) => ImageUsers;
 };
 
+/** `force` accepts a current version that a build would hold back. */
+type PromotionOptions = { architecture?: ImageArchitecture; withoutStandby?: boolean; force?: boolean };
+
 /** Administrative operations on image versions. Every method validates before it changes anything. */
 export class ImageLibrary {
   readonly #deps: LibraryDeps;
@@ -66,8 +70,7 @@ export class ImageLibrary {
     reference: string,
     tag: string,
     dryRun: boolean,
-    architecture?: ImageArchitecture,
-    withoutStandby = false,
+    { architecture, withoutStandby = false, force = false }: PromotionOptions = {},
   ): ImageChange {
     if (!isTagName(tag)) {
       throw new AppError("invalid", `${JSON.stringify(tag)} is not a valid tag`, {
@@ -82,6 +85,7 @@ export class ImageLibrary {
       checkWhole(image);
       checkStoredKernel(image);
     }
+    const warnings = tag === currentTag ? reviewPromotion(reference, images, { ...this.#deps, force }) : [];
     if (!withoutStandby) for (const image of images) checkStandbyHas(store, image, tag);
     const left = tagLinks(store, name, tag).filter(
       (link) =>
@@ -99,6 +103,7 @@ export class ImageLibrary {
       ],
       changed: changes.flatMap(({ changed }) => changed),
       freedBytes: 0,
+      ...(warnings.length > 0 && { warnings }),
     };
   }
 

@@ -33,21 +33,20 @@ export const imageOperations = {
     request: z.strictObject({
       reference: text.describe("The version, as `NAME@VERSION` or `NAME:TAG`."),
       ...tagMove,
+      force: flag.describe(
+        "Make the version current even if it lacks drivers or edits of shell-image, or has other IDs.",
+      ),
     }),
     response: "imageChange",
     run: (request, { images }: Deps) =>
-      images.library.promote(
-        request.reference,
-        request.tag ?? currentTag,
-        request.dryRun === true,
-        request.architecture,
-        request.withoutStandby,
-      ),
+      images.library.promote(request.reference, request.tag ?? currentTag, request.dryRun === true, request),
     history: ({ reference }) => entry("promote", reference),
     commands: {
       "promote-image": {
         summary: "point a tag at another image version",
         description: `Atomically points a tag at the given version. Nodes that use the tag get this version at their next boot; running nodes are not affected. The default tag is "current", which nodes boot when their image is given without a tag or version. Use rollback-image to undo a promotion.
+
+A version becomes current only if a build would allow that: it must keep the drivers, the edits of shell-image and the accounts' IDs of the current one. A return to a NAME@VERSION that has been current is not refused.
 
 A tag has one version for each architecture. NAME:TAG promotes all of them; NAME@VERSION moves the tag only for the architecture of that version.
 
@@ -69,11 +68,29 @@ For a canary rollout, build with --tag canary and boot a few nodes from it (add-
             "architecture",
           ],
           withoutStandby,
+          force: ["--force", "accept lost drivers, lost edits of shell-image and changed IDs"],
         },
         output: (change) => linesOf("move", change),
       },
     },
-    buttons: { "promote-image": { verb: "Promote", subject: "reference", notes } },
+    buttons: {
+      "promote-image": {
+        verb: "Promote",
+        subject: "reference",
+        notes,
+        // The plan accepts every loss, so that it can show them with the check box.
+        input: (values, isPlan) => ({
+          reference: values("reference"),
+          force: isPlan || values("force") !== "",
+        }),
+        outcome: ({ lines, warnings = [] }) => ({
+          lines,
+          failed: [],
+          warnings,
+          options: warnings.length === 0 ? [] : [{ name: "force", label: "Promote it with these losses" }],
+        }),
+      },
+    },
   }),
   "POST /api/v1/images/rollback": operation({
     summary: "Move a tag back to its previous version",
@@ -221,6 +238,7 @@ function linesOf(verb: string, change: ImageChangeResponse): string[] {
   return [
     ...lines.map((line) => `${prefix}${line}`),
     ...(freedBytes > 0 ? [`${change.dryRun ? "would free" : "freed"} ${formatBytes(freedBytes)}`] : []),
+    ...(change.warnings ?? []).map((warning) => `warning: ${warning}`),
     ...(lines.length === 0 ? ["nothing to remove"] : []),
   ];
 }

@@ -136,6 +136,12 @@ function dpkgPackages(root: string): Record<string, string> {
   return installedPackages(new Tree(root).text(dpkgDatabase));
 }
 
+/** Returns the virtual packages that a tree's Debian packages provide. */
+export function providedPackages(root: string): Set<string> {
+  const fields = [...new Tree(root).text(dpkgDatabase).matchAll(/^Provides: (.*)$/gm)];
+  return new Set(fields.flatMap(([, list = ""]) => list.split(", ").map((each) => each.replace(/ .*/, ""))));
+}
+
 /** Names and versions of the packages that are installed, from the text of /var/lib/dpkg/status (deb-control(5)). */
 export function installedPackages(status: string): Record<string, string> {
   const packages: Entry[] = [];

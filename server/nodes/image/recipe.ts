@@ -1,8 +1,8 @@
 import path from "node:path";
 import { AppError } from "../../base/lib/errors.ts";
-import { type ImageVersion, newestFirst } from "../../state/model/image.ts";
+import { type ImageVersion, newestFirst, referenceOf } from "../../state/model/image.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../state/model/image-architecture.ts";
-import { imageNameOf, isImageName, parseReference } from "../../state/model/image-reference.ts";
+import { currentTag, imageNameOf, isImageName, parseReference } from "../../state/model/image-reference.ts";
 import { imageDefinitions } from "../../paths.ts";
 import { type AddedFiles, findAddedFiles } from "./edit/added-files.ts";
 import { parseContainerReference } from "./edit/container-reference.ts";
@@ -19,7 +19,10 @@ import {
   noSuchDefinition,
   type SiteDefinitions,
 } from "./find-definition.ts";
+import { namesKernel, purgedKernels, replacedKernels } from "./edit/kernel-packages.ts";
+import { packageNameOf } from "./edit/package-names.ts";
 import type { Manifest } from "./manifest.ts";
+import { restoredAdditions } from "./saved-recipes.ts";
 import { createImageCatalog, manifestOf } from "./versions.ts";
 
 /** The arguments of build-image that select what is built. */
@@ -56,8 +59,8 @@ const defaultBase = "debian-13";
 export function resolveRecipe(request: BuildRequest, context: RecipeContext): Recipe {
   const { name } = request;
   const previous = previousVersion(name, context);
-  const earlier = previous === undefined ? undefined : manifestOf(previous)?.additions;
-  const packages = addedPackages(request, earlier?.packages ?? []);
+  const earlier = earlierAdditions(name, previous, context);
+  const packages = withOneKernel(addedPackages(request, earlier?.packages ?? []), request, previous, context);
   const addedFiles = findAddedFiles(path.join(context.store, name), packages, request.addedFiles);
   const added = Object.keys(addedFiles).length === 0 ? { packages } : { packages, addedFiles };
   const builtIn = findDefinition(imageDefinitions, name);
@@ -146,20 +149,53 @@ export function previousVersion(
   return newest(architecture) ?? newest();
 }
 
+/** Returns the additions of the image's last build. A restored backup has them until the image is built again. */
+function earlierAdditions(
+  name: string,
+  previous: ImageVersion | undefined,
+  { store, tag = currentTag, architecture }: RecipeContext,
+): Manifest["additions"] {
+  const own = previous && manifestOf(previous)?.additions;
+  const restoredFor = (each: string) => restoredAdditions(store, name, each, architecture);
+  const isRebuilt = previous?.tags.includes(tag) === true && previous.architecture === architecture;
+  if (own !== undefined && (isRebuilt || restoredFor(tag) === undefined)) return own;
+  const restored = restoredFor(tag) ?? restoredFor(currentTag);
+  if (restored === undefined) return undefined;
+  // Packages were added to an import, which has another version now.
+  const isReimported = previous !== undefined && restored.from?.startsWith(`${name}@`) === true;
+  return isReimported ? { from: own?.from ?? referenceOf(previous), packages: restored.packages } : restored;
+}
+
+/** Leaves out the kernels that the request replaces or, if it names none, those that an earlier build has replaced. */
+function withOneKernel(
+  packages: readonly string[],
+  { name, packages: requested = [] }: BuildRequest,
+  previous: ImageVersion | undefined,
+  { onNote }: RecipeContext,
+): string[] {
+  const kept = packages.filter((entry) => !requested.includes(entry));
+  const purged = previous === undefined || namesKernel(requested) ? [] : purgedKernels(kept, previous);
+  const dropped = [...replacedKernels(kept, requested), ...purged];
+  if (dropped.length > 0)
+    onNote?.(
+      `${name} has one kernel, so it drops these added packages: ${dropped.map(packageNameOf).join(", ")}`,
+    );
+  return packages.filter((entry) => !dropped.includes(entry));
+}
+
 function addedPackages(
   { name, packages = [], removedPackages = [] }: BuildRequest,
   earlier: readonly string[],
 ): string[] {
-  const nameOf = (entry: string): string => entry.replace(/[=/].*/, "");
   // A later entry replaces an earlier one that asks for another version of the package.
-  const byName = new Map([...earlier, ...packages].map((entry) => [nameOf(entry), entry]));
-  for (const removed of new Set(removedPackages.map(nameOf))) {
+  const byName = new Map([...earlier, ...packages].map((entry) => [packageNameOf(entry), entry]));
+  for (const removed of new Set(removedPackages.map(packageNameOf))) {
     if (byName.delete(removed)) continue;
     throw new AppError("invalid", `cannot remove ${removed}: it was not added to ${name} with --package`, {
       hint:
         earlier.length === 0
           ? "remove it from the image's definition"
-          : `one of ${earlier.map(nameOf).join(", ")}`,
+          : `one of ${earlier.map(packageNameOf).join(", ")}`,
     });
   }
   return [...byName.values()].toSorted();

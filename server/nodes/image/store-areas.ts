@@ -36,6 +36,7 @@ const imageFiles: readonly OwnName[] = [
   { name: /^history\.jsonl$/, proof: { text: /^\{.*"atMs":/m } },
   // The second form is mmdebstrap's first line, in the log of a release without the header.
   { name: /^build\.log$/, proof: { text: /^(?:# Provision build log\n|I: chroot architecture )/ } },
+  { name: /^restored-recipes\.json$/, proof: { text: /^\{"recipes":/ } },
   dkmsLogs,
   { name: keptPackageName },
   { name: everything, link: new RegExp(`^${version}$`) },

@@ -164,7 +164,7 @@ export type Button<Request, Response, Deps = unknown> = Dialog<Deps> & {
   /** Builds the request. Without this, the result of `input` is validated against the request's schema. */
   request?(values: Values): Request;
   /** Default: the subject, and those of `carries` and `fields` that are not empty. */
-  input?(values: Values): object;
+  input?(values: Values, dryRun: boolean): object;
   /** Default: `lines` and `failed` of the response. */
   outcome?(response: Response, dryRun: boolean): Outcome;
 };

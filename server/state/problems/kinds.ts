@@ -237,7 +237,7 @@ export const headKinds = {
   },
   "image-ids": {
     meaning: "The newest version of an image has no tag, because IDs that nobody has set have changed",
-    remedy: "set the former IDs and build again, or accept the new ones with provision promote-image",
+    remedy: "set the former IDs and build again, or accept the new ones with provision promote-image --force",
     level: "warn",
   },
   "second-nic": {

@@ -269,7 +269,7 @@ test(
     assert.equal(exitCode, 1);
     assert.match(
       stderr,
-      /lacks these drivers for its kernel 6\.1\.2: acme; .*\n.*DKMS.*promote-image vendor@/,
+      /lacks these drivers for its kernel 6\.1\.2: acme; .*\n.*DKMS.*promote-image vendor@\S+ --force/,
     );
     assert.deepEqual([find("small").version, find("vendor").version], before);
     assert.match((await must(`${build} --update --tag canary`)).stdout, /^lost driver: acme$/m);

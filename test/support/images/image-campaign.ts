@@ -123,8 +123,8 @@ export async function runImageCampaign(small: SmallImage, seed: number, count: n
     promote(tag) {
       const from = tag === "current" && tags.has("canary") ? "canary" : "current";
       const to = from === "canary" ? "current" : "canary";
-      steps.push(`promote-image work:${from} --tag ${to}`);
-      library.promote(`work:${from}`, to, false);
+      steps.push(`promote-image work:${from} --tag ${to} --force`);
+      library.promote(`work:${from}`, to, false, { force: true });
       moveTag(to, tags.get(from), true);
     },
     rollback() {

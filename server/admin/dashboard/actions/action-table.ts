@@ -36,14 +36,18 @@ function actionOf(route: OperationKey, button: AnyButton): Action {
     run: async (values, { useCases, author, dryRun, signal, ...more }) => {
       const request =
         button.request?.(values) ??
-        checked<object>(operations[route].request, button.input?.(values) ?? defaultInput(button, values));
+        checked<object>(
+          operations[route].request,
+          button.input?.(values, dryRun) ?? defaultInput(button, values),
+        );
       const response = await useCases.actions.run(route, { ...request, dryRun }, author, signal, more);
       const {
         lines = [],
         failed = [],
         warnings = [],
+        options,
       } = button.outcome?.(response, dryRun) ?? (response as Partial<Outcome>);
-      return { lines, failed, warnings };
+      return { lines, failed, warnings, ...(options && { options }) };
     },
   };
 }

@@ -53,7 +53,7 @@ async function digestOf(file: string): Promise<string> {
 }
 
 /** Returns the file name of an entry's copy, or undefined if the entry is not that of an added file. */
-function copyNameOf(entry: string): string | undefined {
+export function addedFileCopy(entry: string): string | undefined {
   const [, digest, format] = /^[^/]+\/([0-9a-f]{64})\/[^/]+\.(deb|rpm)$/.exec(entry) ?? [];
   return digest === undefined ? undefined : `package-${digest}.${format}`;
 }
@@ -69,7 +69,7 @@ export function findAddedFiles(
 ): AddedFiles {
   const found: Record<string, string> = {};
   for (const entry of entries) {
-    const copy = copyNameOf(entry);
+    const copy = addedFileCopy(entry);
     if (copy === undefined) continue;
     const file = given[entry] ?? path.join(directory, copy);
     if (!existsSync(file)) {
@@ -91,7 +91,7 @@ export function findAddedFiles(
 export async function keepAddedFiles(directory: string, files: AddedFiles = {}): Promise<AddedFiles> {
   const copies: Record<string, string> = {};
   for (const [entry, file] of Object.entries(files)) {
-    const copy = path.join(directory, copyNameOf(entry) ?? "");
+    const copy = path.join(directory, addedFileCopy(entry) ?? "");
     copies[entry] = copy;
     if (file === copy) continue;
     await replaceWithAsync(copy, async (draft) => {
@@ -110,7 +110,7 @@ export function sweepAddedFiles(store: string, name: string): void {
   if (catalog.unreadable().some((image) => image.name === name)) return;
   const versions = catalog.list().filter((image) => image.name === name);
   const needed = new Set(
-    versions.flatMap((image) => manifestOf(image)?.additions?.packages ?? []).map(copyNameOf),
+    versions.flatMap((image) => manifestOf(image)?.additions?.packages ?? []).map(addedFileCopy),
   );
   const directory = path.join(store, name);
   for (const file of listOrEmpty(directory))

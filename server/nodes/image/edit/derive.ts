@@ -20,6 +20,7 @@ import { isOldNode } from "../node-binary.ts";
 import { previousVersion } from "../recipe.ts";
 import { createImageCatalog, manifestOf } from "../versions.ts";
 import { copyRoot } from "../workspace.ts";
+import { ownPackages, packagesToInstall } from "./packages-to-install.ts";
 import { privateFilesOf } from "./private-files.ts";
 
 /** An image version to build on top of `base`. */
@@ -64,7 +65,9 @@ export async function deriveImage(derivation: Derivation, options: DeriveOptions
     let node = await separateRuntime(tree, manifest.node, options);
     if (upgrades && isOldNode(node)) node = await replaceRuntime(tree, node, options);
     let edit: Edit = upgrades ? { kind: "upgrade", before: accountsOf(tree) } : { kind: "definition", base };
-    const run = { name, definition, baseName: base.name, upgrades };
+    const extended = parent === base ? undefined : manifest;
+    const packages = upgrades ? [] : await packagesToInstall(definition, additions, extended, options.onNote);
+    const run = { name, definition: { ...definition, packages }, baseName: base.name, upgrades };
     let reached = 0;
     const controls: DeriveOptions = {
       ...options,
@@ -120,7 +123,7 @@ function versionToExtend(derivation: Derivation, options: DeriveOptions): ImageV
   if (previous === undefined || additions === undefined || definition.script !== undefined) return undefined;
   const earlier = manifestOf(previous)?.additions;
   const added = earlier?.packages ?? [];
-  const own = definition.packages.slice(0, definition.packages.length - additions.packages.length);
+  const own = ownPackages(definition, additions);
   const before = {
     ...derivation,
     definition: { ...definition, packages: [...own, ...added] },

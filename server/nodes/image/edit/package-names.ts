@@ -18,3 +18,8 @@ export function isPackageName(text: string, format?: PackageFormat): boolean {
   const accepted = format === undefined ? Object.values(patterns) : [patterns[format]];
   return packageFileFormat(text) === undefined && accepted.some((pattern) => pattern.test(text));
 }
+
+/** Returns an entry without its version, its suite or the digest of its file. */
+export function packageNameOf(entry: string): string {
+  return entry.replace(/[=/].*/, "");
+}

@@ -75,5 +75,8 @@ export const imageChangeSchema = z.strictObject({
   lines: texts.describe("One line of text for each change."),
   changed: texts.describe("The versions that were removed or whose tags changed, as `NAME@VERSION`."),
   freedBytes: number.describe("The disk space that the removed versions used."),
+  warnings: texts
+    .exactOptional()
+    .describe("What a promoted version lacks or changes, if it was forced or is a rollback."),
 });
 export type ImageChangeResponse = z.output<typeof imageChangeSchema>;

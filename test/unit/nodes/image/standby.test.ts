@@ -69,7 +69,7 @@ test("promotions and rollbacks need the version on the standby, unless that is w
   const { standby, library, current } = scene(t);
   library.promote(older, "current", false);
   assert.throws(() => library.promote(newer, "current", true), /standby pc2/);
-  library.promote(newer, "current", false, undefined, true);
+  library.promote(newer, "current", false, { withoutStandby: true });
   standby({ versions: [newer] });
   assert.throws(() => library.rollback("debian-13", "current", false), /standby pc2/);
   assert.equal(current(), "20260102-00000002");
