@@ -82,25 +82,28 @@ export function backupComponent(
   let sweeping: Loop | undefined;
   let nightly: CronSchedule | undefined;
   let timer: NodeJS.Timeout | undefined;
-  const backUp = async (): Promise<void> => {
+  const backUp = async (kind: "nightly" | "automatic"): Promise<void> => {
     clearTimeout(timer);
     try {
-      await backups.create("automatic");
+      await backups.create(kind);
     } catch (error) {
       log.error({ error: messageOf(error) }, "the database could not be backed up");
-      if (nightly !== undefined) timer = setTimeout(() => void backUp(), retryMs);
+      if (nightly !== undefined) timer = setTimeout(() => void backUp(kind), retryMs);
     }
   };
   return {
     name: "schedules",
     start: async () => {
-      timer = setTimeout(() => void backUp(), firstBackupMs);
+      timer = setTimeout(() => void backUp("automatic"), firstBackupMs);
       // Tokens must also expire while an earlier sweep waits for the database.
       sweeping = every(
         { intervalMs: checkEveryMs, log, failure: "cannot end expired tokens" },
         () => void tokens.sweep(),
       );
-      nightly = scheduleCron("17 3 * * *", backUp, { log, failure: "cannot start the nightly backup" });
+      nightly = scheduleCron("17 3 * * *", () => backUp("nightly"), {
+        log,
+        failure: "cannot start the nightly backup",
+      });
     },
     // Closing the database waits for a backup in progress.
     stop: async () => {

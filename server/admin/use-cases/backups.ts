@@ -1,10 +1,13 @@
 import { systemClock } from "../../base/lib/clock.ts";
+import { recipesForBackup } from "../../nodes/image/saved-recipes.ts";
 import type { BackupResponse } from "../../state/model/responses/head.ts";
 import { collectHeadFiles } from "../../state/store/backups/collect.ts";
+import { missingMount, recordMount } from "../../state/store/backups/destination-mounts.ts";
 import { incompleteText, type Omission, sitePlaces } from "../../state/store/head-files.ts";
+import { backupDirectory } from "../../state/store/state-files.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
-type Deps = Pick<UseCaseDeps, "config" | "database" | "directory" | "tracker" | "hooks">;
+type Deps = Pick<UseCaseDeps, "config" | "catalog" | "database" | "directory" | "tracker" | "hooks">;
 
 /** Backs up the database with the other files that the head needs. */
 export class BackupUseCases {
@@ -27,23 +30,37 @@ export class BackupUseCases {
   }
 
   /** Writes a backup to the backup directory. The caller deletes a `temporary` one. @throws AppError */
-  async create(kind: "automatic" | "manual" | "temporary"): Promise<BackupResponse> {
-    const { config, database, directory, tracker, hooks } = this.#deps;
+  async create(kind: "nightly" | "automatic" | "manual" | "temporary"): Promise<BackupResponse> {
+    const { config, catalog, database, directory, tracker, hooks } = this.#deps;
     try {
       await tracker.flush();
       const ofFeatures = await Promise.all(
-        hooks.map(async (each) => each.beforeBackup?.(kind === "automatic") ?? []),
+        hooks.map(async (each) => each.beforeBackup?.(kind === "nightly" || kind === "automatic") ?? []),
       );
       const collected = await collectHeadFiles(config, sitePlaces(config, directory.services()));
-      const files = { ...collected, omitted: [...collected.omitted, ...ofFeatures.flat()] };
+      const recipes = recipesForBackup(config.imageStore, catalog);
+      const files = {
+        files: [...collected.files, ...recipes.files],
+        omitted: [...collected.omitted, ...recipes.omitted, ...ofFeatures.flat()],
+      };
       const ofHistory: Omission[] = [];
       const onOmission = (omission: Omission): void => void ofHistory.push(omission);
       const file = await database.backup(systemClock.nowMs(), { kind, files, onOmission });
-      if (kind !== "temporary") [this.#failure, this.#hasSucceeded] = [incompleteText(files.omitted), true];
+      if (kind !== "temporary")
+        [this.#failure, this.#hasSucceeded] = [this.#checkMount() ?? incompleteText(files.omitted), true];
       return { file, omitted: [...files.omitted, ...ofHistory] };
     } catch (error) {
       this.#failure = error;
       throw error;
     }
+  }
+
+  /** Returns a text if the backup directory lacks its file system. A backup in the empty mount point is better than none. */
+  #checkMount(): string | undefined {
+    const { stateDirectory } = this.#deps.config;
+    const directory = backupDirectory(stateDirectory);
+    const missing = missingMount(stateDirectory, directory);
+    if (missing === undefined) return void recordMount(stateDirectory, directory);
+    return `it is in the empty mount point ${missing}; mount that, or run provision backup --allow-unmounted`;
   }
 }

@@ -177,6 +177,7 @@ export class LocalFiles implements LocalItems {
       state: stateDirectory,
       tls: "/",
       parent: undefined,
+      recipe: undefined,
     };
     const base = bases[placeOf(name)];
     return base === undefined ? undefined : resolve(base, name.slice(name.indexOf("/") + 1));

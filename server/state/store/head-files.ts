@@ -75,6 +75,7 @@ export const stateFiles: readonly StateFile[] = [
   { directory: "", name: /^token-[0-9a-f]{64}\.(?:removed|expired)$/, role: "needed" },
   { directory: "", name: /^(?:leases\.log|accounts\.json)\.new$/, role: "local" },
   { directory: "", name: /^accept-missing-exports$/, role: "local" },
+  { directory: "", name: /^backup-mounts\.json$/, role: "local" },
   { directory: "", name: /^rack-check\.json(?:\.new)?$/, role: "local" },
   { directory: "", name: /^snapshot-[0-9a-f]{16}\.db(?:-wal|-shm|-journal)?$/, role: "local" },
   {

@@ -6,6 +6,7 @@ import { formatBytes } from "../../../../common/sizes.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import type { BackupResponse } from "../../../state/model/responses/head.ts";
 import { replaceWithAsync } from "../../../base/os/files.ts";
+import { missingMount, recordMount } from "../../../state/store/backups/destination-mounts.ts";
 import { nextBackupName } from "../../../state/store/backups/directory.ts";
 import { draftOf, removeAbandonedDrafts, removeTemporary } from "../../../state/store/backups/leftovers.ts";
 import { incompleteText, siteFileNames } from "../../../state/store/head-files.ts";
@@ -21,9 +22,9 @@ import { configOf } from "../../run-config.ts";
 
 const text: CommandText = {
   summary: "back up the database and the configuration",
-  description: `Writes one verified file with the database (inventory, history, boot events and private keys), the configuration directory, your templates, the TLS certificates of the API and of HTTP services, and the other files that a new head needs. Links are followed. It works whether or not the head is running, and a backup to another disk works while the state disk is full. The command lists what is not included, such as the images and the shared directory. If it leaves out a file because of a limit or an error, or cannot dump Slurm's accounting, it writes the rest and exits with 1.
+  description: `Writes one verified file with the database (inventory, history, boot events and private keys), the configuration directory, your templates, the TLS certificates of the API and of HTTP services, the packages that build-image has added to each image, and the other files that a new head needs. Links are followed. It works whether or not the head is running, and a backup to another disk works while the state disk is full. The command lists what is not included, such as the images and the shared directory. If it leaves out a file because of a limit or an error, or cannot dump Slurm's accounting, it writes the rest and exits with 1.
 
-Without a destination, the backup goes to the directory "backups" in the state directory, which retains the newest 14 manual and 14 automatic backups. The destination can be a file or a directory; no backup is ever deleted there. Only the owner can read the backup. Keep a copy on another machine.`,
+Without a destination, the backup goes to the directory "backups" in the state directory, which retains the newest 14 manual and 14 nightly backups. The destination can be a file or a directory; no backup is ever deleted there. The command fails if the destination is in an empty mount point: one that /etc/fstab lists, or that had a file system at an earlier backup. Only the owner can read the backup. Keep a copy on another machine.`,
   examples: [
     ["sudo provision backup", "back up to the state directory"],
     ["sudo provision backup /mnt/backups/", "write a file that is named after the time into this directory"],
@@ -31,25 +32,34 @@ Without a destination, the backup goes to the directory "backups" in the state d
   ],
 };
 
-type Options = { force?: boolean };
+type Options = { force?: boolean; allowUnmounted?: boolean };
 
 export function addBackup(program: Command, context: CliContext): void {
   const command = define(program, "backup", text)
     .argument("[destination]", "file or directory (default: the backup directory of the head)")
-    .option("--force", "overwrite the destination file if it exists");
+    .option("--force", "overwrite the destination file if it exists")
+    .option(
+      "--allow-unmounted",
+      "write into a mount point whose file system is missing, and forget that mount",
+    );
   act<Options>(command, text, "changes", context, async (run, destination?: string) => {
     const { dryRun = false, json = false } = run.options;
     const { stateDirectory } = configOf(run);
     const target = destination === undefined ? undefined : targetFile(run, destination);
+    const directory = target === undefined ? backupDirectory(stateDirectory) : dirname(target);
+    checkMounted(run, directory);
     if (dryRun) {
       await run.head((head) => head.call("GET /api/v1/status"));
-      const file = target ?? backupDirectory(stateDirectory);
+      const file = target ?? directory;
       return json ? run.json({ file, dryRun }) : run.terminal.out(`would back up to ${file}`);
     }
+    // The head would report the mount that the administrator gives up.
+    if (run.options.allowUnmounted === true) recordMount(stateDirectory, directory);
     const { file, omitted } =
       target === undefined
         ? await run.head((head) => head.call("POST /api/v1/backups"))
         : await backUpTo(run, target);
+    recordMount(stateDirectory, directory);
     if (json) run.json({ file, dryRun, omitted });
     else {
       const detail =
@@ -62,6 +72,18 @@ export function addBackup(program: Command, context: CliContext): void {
         hint: "fix the cause, and back up again; a file that the head does not need can move out of its directories",
       });
   });
+}
+
+function checkMounted(run: Run<Options>, directory: string): void {
+  const missing = missingMount(configOf(run).stateDirectory, directory);
+  if (missing === undefined || run.options.allowUnmounted === true) return;
+  throw new AppError(
+    "conflict",
+    `${missing} is not mounted, so the backup would go into the empty mount point`,
+    {
+      hint: `mount ${missing}; if no file system belongs there, add --allow-unmounted`,
+    },
+  );
 }
 
 /** Names the machine that has the file, if this one is the standby. */

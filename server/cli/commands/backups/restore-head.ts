@@ -37,6 +37,7 @@ import type { Run } from "../../run.ts";
 import { checkAccess } from "./backup-access.ts";
 import { chooseBackup } from "./choose-backup.ts";
 import { findLaterSecrets, secretWarnings } from "./later-secrets.ts";
+import { type MissingRecipes, missingRecipes, restoreRecipes } from "../../../nodes/image/saved-recipes.ts";
 import { keepSecrets, type KeptSecrets } from "../../../nodes/rotations/keep-secrets.ts";
 import { readSecrets } from "../../../nodes/rotations/stored-secrets.ts";
 import { newMungeKey } from "../../../nodes/rotations/munge-key.ts";
@@ -55,6 +56,8 @@ export type RestoreResult = Omit<Restored, "files"> & {
   /** The names of the files in the backup that have no place on this head. */
   refusedFiles: readonly string[];
   omitted: readonly Omission[];
+  /** The commands that build the lost images whose recipes were restored. Absent if there is none. */
+  imageBuilds?: readonly string[];
   /** Set on one of two heads. The restore takes effect when this head starts, unless the file `marker` is deleted before. */
   pair?: { otherHead: string; isBackupFromOtherHead: boolean; marker: string };
 };
@@ -125,9 +128,10 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
   });
   if (membership !== undefined && !dryRun) markAsSource(config.stateDirectory);
   const plan = planFiles(files.files, config, sitePlaces(config, services));
+  const recipes = missingRecipes(files.files, config.imageStore);
   const { copies, dump } = dryRun
     ? { copies: undefined, dump: restoreDump(file, config.stateDirectory, true) }
-    : writeFiles(config, file, plan, absent);
+    : writeFiles(config, file, plan, recipes, absent);
   // A new head need not have the mounts of the head that made the backup.
   if (existing === undefined && !dryRun) writeFileSync(acceptanceFile(config), "");
   return {
@@ -138,11 +142,13 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
     createdFiles: [
       ...plan.missing.filter(({ content }) => content !== undefined).map(({ path }) => path),
       ...(dump === undefined ? [] : [dump]),
+      ...recipes.map((each) => each.file),
     ],
     differingFiles: plan.differing.map(({ path }) => path),
     ...(copies === undefined ? {} : { copies }),
     refusedFiles: plan.refused,
     omitted: files.omitted,
+    ...(recipes.length > 0 && { imageBuilds: recipes.flatMap(({ commands }) => commands) }),
     ...(peer && {
       pair: {
         otherHead: peer.name,
@@ -216,6 +222,7 @@ function writeFiles(
   config: Config,
   backup: string,
   plan: FilePlan,
+  recipes: readonly MissingRecipes[],
   created: readonly string[],
 ): { copies: string | undefined; dump: string | undefined } {
   try {
@@ -230,6 +237,7 @@ function writeFiles(
       )
         chmodSync(config.sharedDirectory, 0o1777);
     });
+    for (const each of recipes) restoreRecipes(each);
     return { copies: setAside(plan, config.stateDirectory, Date.now()), dump };
   } catch (error) {
     throw new AppError(

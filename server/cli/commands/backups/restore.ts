@@ -85,6 +85,12 @@ function describe(result: RestoreResult): string[] {
       (name) => `${verb("skipped", "skip")} ${JSON.stringify(name)}: the configuration has no place for it`,
     ),
     ...omissionLines(result.omitted),
+    ...(result.imageBuilds === undefined
+      ? []
+      : [
+          "to build the images with their added packages again:",
+          ...result.imageBuilds.map((line) => `  ${line}`),
+        ]),
     ...(replaced === undefined || pair !== undefined
       ? []
       : [`kept the previous database; to undo: provision restore ${replaced}`]),

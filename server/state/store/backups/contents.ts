@@ -7,8 +7,9 @@ import { immutableUri } from "./integrity.ts";
 /**
  * Where a file belongs. A name is relative to the configuration directory (`site`), the template directory or the state
  * directory. It is absolute for `tls`, and for `parent`, which only records the mode of a directory above another place.
+ * The name of a `recipe` is that of its image.
  */
-export type Place = "configuration" | "site" | "template" | "state" | "tls" | "parent";
+export type Place = "configuration" | "site" | "template" | "state" | "tls" | "parent" | "recipe";
 
 /** A directory has no content. */
 export type StoredFile = { place: Place; name: string; mode: number; content?: Uint8Array };
@@ -22,8 +23,11 @@ type Row = { kind: string; name: string | null; value: unknown; mode?: number | 
 /** Names of the nodes whose pending requests were removed. */
 export type CancelledRequests = { wipes: string[]; reboots: string[]; oneTimeBoots: string[] };
 
-/** `release` has written the backup, and is unknown before 0.7.0. `isBeforeUpgrade`: it did so before it first changed the database. */
-export type BackupOrigin = { release: string | undefined; isBeforeUpgrade: boolean };
+/**
+ * `release` has written the backup, and is unknown before 0.7.0. `isBeforeUpgrade`: it did so before it first changed the database.
+ * `isUnscheduled`: an event such as the head's start has caused it.
+ */
+export type BackupOrigin = { release: string | undefined; isBeforeUpgrade: boolean; isUnscheduled: boolean };
 
 const upgradePrefix = "before ";
 
@@ -32,14 +36,14 @@ export function addHeadFiles(
   copy: DatabaseSync,
   { files, omitted }: HeadFiles,
   atMs: number,
-  isBeforeUpgrade = false,
+  { isBeforeUpgrade = false, isUnscheduled = false }: Partial<BackupOrigin> = {},
 ): void {
   copy.exec(
     "DROP TABLE IF EXISTS backup; CREATE TABLE backup (kind TEXT NOT NULL, name TEXT, value NOT NULL, mode INTEGER)",
   );
   const insert = copy.prepare("INSERT INTO backup VALUES (?, ?, ?, ?)");
   // The origin is in this row, because earlier releases take a row of a new kind for a file.
-  insert.run("time", (isBeforeUpgrade ? upgradePrefix : "") + provisionVersion, atMs, null);
+  insert.run("time", (isBeforeUpgrade ? upgradePrefix : "") + provisionVersion, atMs, Number(isUnscheduled));
   for (const { path, reason } of omitted) insert.run("omitted", path, reason, null);
   for (const { place, name, mode, content } of files) {
     // Node binds an empty array as NULL.
@@ -48,11 +52,17 @@ export function addHeadFiles(
 }
 
 export function readOrigin(backup: DatabaseSync): BackupOrigin {
-  const name =
-    hasTable(backup, "backup") &&
-    backup.prepare("SELECT name FROM backup WHERE kind = 'time'").get()?.["name"];
-  if (typeof name !== "string") return { release: undefined, isBeforeUpgrade: false };
-  return { release: name.replace(upgradePrefix, ""), isBeforeUpgrade: name.startsWith(upgradePrefix) };
+  const row = hasTable(backup, "backup")
+    ? backup.prepare("SELECT * FROM backup WHERE kind = 'time'").get()
+    : undefined;
+  const { name, mode } = row ?? {};
+  if (typeof name !== "string") return { release: undefined, isBeforeUpgrade: false, isUnscheduled: false };
+  const isBeforeUpgrade = name.startsWith(upgradePrefix);
+  return {
+    release: name.replace(upgradePrefix, ""),
+    isBeforeUpgrade,
+    isUnscheduled: isBeforeUpgrade || mode === 1,
+  };
 }
 
 /** Returns the files in a backup. A backup of the first release has none. */

@@ -33,6 +33,8 @@ export function planFiles(files: readonly StoredFile[], paths: HeadPaths, places
   const plan: FilePlan = { missing: [], differing: [], refused: [], directoryModes };
   const taken = new Set<string>();
   for (const file of files) {
+    // The image store decides where these go.
+    if (file.place === "recipe") continue;
     if (file.place === "parent") {
       directoryModes.set(file.name, file.mode);
       continue;

@@ -8,7 +8,7 @@ import { type BackupOrigin, readOrigin } from "./contents.ts";
 import { backupNames } from "./directory.ts";
 import { immutableUri } from "./integrity.ts";
 
-/** Number of backups to retain. Automatic and manual backups are counted separately. */
+/** Number of backups to retain. Nightly, unscheduled and manual backups are counted separately. */
 const backupsKept = 14;
 
 /** A second upgrade after a downgrade must not displace the backup of the first. */
@@ -33,10 +33,20 @@ export async function rotate(directory: string, latest: string, manual: boolean)
       generation.slice(generation[0]?.isBeforeUpgrade === true ? -upgradesKept : -1),
     ),
   );
-  for (const backup of replaceable.slice(0, -backupsKept)) {
+  for (const backup of expired(replaceable)) {
     const isKept = !manual && backup.hasNodes && lasting.has(backup);
     if (!isKept) await rm(join(directory, backup.name));
   }
+}
+
+/** Returns the backups beyond the limits. An unscheduled one also expires when it is older than all kept nights, so that none stays for years. */
+function expired(backups: readonly Identity[]): Set<Identity> {
+  const { regular = [], unscheduled = [] } = Object.groupBy(backups, ({ isUnscheduled }) =>
+    isUnscheduled ? "unscheduled" : "regular",
+  );
+  const oldestKept = regular.at(-backupsKept);
+  const older = oldestKept === undefined ? [] : backups.slice(0, backups.indexOf(oldestKept));
+  return new Set([...older, ...unscheduled.slice(0, -backupsKept)]);
 }
 
 /**

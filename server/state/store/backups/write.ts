@@ -13,7 +13,7 @@ import { keyDamage } from "../key-check.ts";
 import { backupDirectory, databaseFile } from "../state-files.ts";
 import { addDump } from "./accounting-dump.ts";
 import { addChecksum } from "./checksum.ts";
-import { addHeadFiles, type HeadFiles } from "./contents.ts";
+import { addHeadFiles, type BackupOrigin, type HeadFiles } from "./contents.ts";
 import { copyTo } from "./copy.ts";
 import { nextBackupName } from "./directory.ts";
 import { immutableUri, verify } from "./integrity.ts";
@@ -22,10 +22,11 @@ import { removeRepeatedAttempt, rotate } from "./retention.ts";
 
 export type BackupOptions = {
   /**
-   * Default: `automatic`. `temporary`: the caller copies the backup and then deletes it. `migration`: written before an upgrade; it is not
+   * Default: `automatic`, which an event such as the head's start causes, and which displaces no `nightly` backup.
+   * `temporary`: the caller copies the backup and then deletes it. `migration`: written before an upgrade; it is not
    * verified, so that minor damage cannot block the upgrade, and it replaces only the backup of a repeated attempt.
    */
-  kind?: "automatic" | "manual" | "temporary" | "migration";
+  kind?: "nightly" | "automatic" | "manual" | "temporary" | "migration";
   files?: HeadFiles;
   /** Gets each part of the history that the backup lacks because it is damaged. */
   onOmission?: (omission: Omission) => void;
@@ -84,21 +85,18 @@ async function writeInto(
   try {
     await copyTo(raw, draft);
     const omitted = kind === "migration" ? [] : await verifyDraft(draft, source);
-    await finish(
-      draft,
-      { ...files, omitted: [...files.omitted, ...omitted] },
-      nowMs,
-      stateDirectory,
-      kind === "migration",
-    );
+    await finish(draft, { ...files, omitted: [...files.omitted, ...omitted] }, nowMs, stateDirectory, {
+      isBeforeUpgrade: kind === "migration",
+      isUnscheduled: kind === "automatic",
+    });
     const name =
       kind === "temporary"
         ? `${randomBytes(8).toString("hex")}.tmp`
         : nextBackupName(directory, nowMs, kind === "manual");
     renameSync(draft, join(directory, name));
     await flush(directory);
-    if (kind === "automatic" || kind === "manual") await rotate(directory, name, kind === "manual");
     if (kind === "migration") await removeRepeatedAttempt(directory);
+    else if (kind !== "temporary") await rotate(directory, name, kind === "manual");
     for (const omission of omitted) onOmission?.(omission);
     return join(directory, name);
   } finally {
@@ -127,14 +125,14 @@ async function finish(
   files: HeadFiles,
   nowMs: number,
   stateDirectory: string,
-  isBeforeUpgrade: boolean,
+  origin: Omit<BackupOrigin, "release">,
 ): Promise<void> {
   {
     using copy = new DatabaseSync(draft);
     // SQLite need not flush here, because `addChecksum` flushes the file afterwards without blocking the event loop.
     copy.exec("PRAGMA synchronous=OFF; PRAGMA journal_mode=MEMORY; BEGIN");
-    addHeadFiles(copy, files, nowMs, isBeforeUpgrade);
-    if (!isBeforeUpgrade) await addDump(copy, stateDirectory);
+    addHeadFiles(copy, files, nowMs, origin);
+    if (!origin.isBeforeUpgrade) await addDump(copy, stateDirectory);
     copy.exec("COMMIT");
   }
   await addChecksum(draft);
