@@ -61,6 +61,6 @@ export class BackupUseCases {
     const directory = backupDirectory(stateDirectory);
     const missing = missingMount(stateDirectory, directory);
     if (missing === undefined) return void recordMount(stateDirectory, directory);
-    return `it is in the empty mount point ${missing}; mount that, or run provision backup --allow-unmounted`;
+    return `it is in the empty mount point ${missing}, which is not mounted`;
   }
 }

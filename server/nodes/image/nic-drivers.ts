@@ -5,7 +5,7 @@ import type { ImageVersion } from "../../state/model/image.ts";
 import { isNicDriver } from "./adapt/tree-check.ts";
 import { Tree } from "./foreign-tree.ts";
 import { moduleName, modulesOf, presentModules } from "./initrd/kernel.ts";
-import { readModuleAliases } from "./initrd/module-index.ts";
+import { readModuleAliases, readModuleIndex } from "./initrd/module-index.ts";
 import { matchesAny } from "./initrd/select-modules.ts";
 
 type Version = Pick<ImageVersion, "root" | "kernelVersion" | "builtAtMs">;
@@ -49,7 +49,9 @@ function readKernel({ root, kernelVersion }: Version): KernelDrivers {
   const tree = new Tree(root);
   const modules = modulesOf(tree, kernelVersion);
   const builtIn = tree.read(`${modules}/modules.builtin`)?.toString().split("\n");
-  return { present: presentModules(tree, { modules }), builtIn, tree, modules };
+  // An image with another's initrd can omit modules that the initrd has. Its index still names them.
+  const indexed = new Set(readModuleIndex(tree, { modules }).keys());
+  return { present: presentModules(tree, { modules }).union(indexed), builtIn, tree, modules };
 }
 
 function lacksSubstitute(

@@ -57,6 +57,10 @@ test("reboot refuses a kernel without a driver for the boot NIC", async (t) => {
 
 for (const [what, next, options] of [
   ["lacks only another NIC's driver", { modules: { [driverFile("e1000")]: [card] } }],
+  [
+    "has the driver only in its initrd",
+    { files: { "usr/lib/modules/6.2/modules.dep": `${driverFile("e1000")}:\n` } },
+  ],
   ["has the driver built in", { builtIn: [driverFile("e1000")] }],
   ["has another driver for the card", { modules: { "updates/vendor.ko": [card] } }],
   ["has a built-in driver whose cards are unknown", { builtIn: [driverFile("new")] }],
