@@ -38,7 +38,7 @@ test("a kernel replaces the packages of other kernels, and nothing else", () => 
     ],
     ["linux-headers-rt-amd64", [], [cloud]],
     ["htop", [], [cloud, rt]],
-  ])
+  ] as const)
     assert.deepEqual(replacedKernels([...replaced, ...kept], [later]), replaced, later);
 });
 

@@ -45,7 +45,7 @@ for (const [loss, before, after, message] of [
     { release: "6.1" },
     /shell-image made/,
   ],
-]) {
+] as const) {
   test(`a version that loses ${loss} becomes current only by force`, async (t) => {
     const { add, build, run, current } = storeOf(t);
     const [old, next] = [add("work", 2, "current", before), add("work", 1, undefined, after)];
@@ -76,9 +76,10 @@ test("a rollback needs no force, but a canary at an earlier version does", async
 });
 
 test("the dashboard's plan shows the losses, and only its check box accepts them", () => {
-  const { input, outcome } = imageOperations["POST /api/v1/images/promote"].buttons["promote-image"];
-  const forces = (box, isPlan) => input((name) => (name === "force" ? box : "work:canary"), isPlan).force;
+  const button = imageOperations["POST /api/v1/images/promote"].buttons["promote-image"];
+  const forces = (box, isPlan) =>
+    button.input((name) => (name === "force" ? box : "work:canary"), isPlan).force;
   assert.deepEqual([forces("", true), forces("", false), forces("on", false)], [true, false, true]);
-  assert.deepEqual(outcome({ lines: ["moved"] }).options, []);
-  assert.equal(outcome({ lines: ["moved"], warnings: ["lost"] }).options[0].name, "force");
+  assert.deepEqual(button.outcome({ lines: ["moved"] }).options, []);
+  assert.equal(button.outcome({ lines: ["moved"], warnings: ["lost"] }).options[0].name, "force");
 });

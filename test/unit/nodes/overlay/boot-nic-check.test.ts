@@ -71,7 +71,7 @@ for (const [what, next, options] of [
   ],
   ["may lack the driver of a NIC without IDs", onlyIgb, { nics: [{ ...bootNic, pciId: undefined }] }],
   ["has the driver of a bond's other member", onlyIgb, { settings: ["bonds.bond0.ports=boot0,onboard/2"] }],
-]) {
+] as const) {
   test(`reboot accepts a kernel that ${what}`, async (t) => {
     assert.equal(await reboot(t, next, options), true);
   });
