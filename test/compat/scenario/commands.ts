@@ -275,6 +275,7 @@ const images: Step[] = [
   cli("promote-image base:canary --architecture amd64 --dry-run --json"),
   fails(cli("remove-image base:canary --architecture arm64")),
   cli("rollback-image base --tag canary --json"),
+  cli("promote-image base:canary --force --dry-run --json"),
   fails(cli("promote-image missing")),
   fails(cli("promote-image base --tag Bad")),
   fails(cli("remove-image base")),

@@ -175,6 +175,7 @@ export const offline: Step[] = [
 
   cli("backup head.db --force --dry-run --json"),
   fails(cli("backup head.db")),
+  cli("backup other.db --allow-unmounted --dry-run --json"),
   fails(cli("restore missing.db")),
   fails(cli("restore test.pem")),
 
