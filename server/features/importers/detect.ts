@@ -61,10 +61,15 @@ const lineShapes: Partial<Record<Format | "cluster", RegExp>> = {
 
 /** Recognizes the format of a file by its content. Returns undefined if nothing points to any format. */
 export function detectFormat(text: string): Detection | undefined {
-  const lines = text.split("\n").filter((line) => !/^\s*(?:#|\/\/|$)/.test(line));
+  const lines = text
+    .matchAll(/[^\n]+/g)
+    .map(([line]) => line)
+    .filter((line) => !/^\s*(?:#|\/\/|$)/.test(line))
+    .take(200)
+    .toArray();
   const isJson = /^\s*(?:[{[]|\/\*|<\?include|"[\w-]+"\s*:)/.test(lines[0] ?? "");
   const signs = isJson ? [...jsonSigns, ...lineSigns] : lineSigns;
-  const sample = lines.slice(0, 200).map((line) => line.replace(/\s#.*/, "").slice(0, 2000));
+  const sample = lines.map((line) => line.replace(/\s#.*/, "").slice(0, 2000));
   const most = (test: (line: string) => boolean): boolean => sample.filter(test).length * 2 > sample.length;
   const hasShape = (format: Format | "cluster"): boolean => {
     const shape = isJson ? undefined : lineShapes[format];

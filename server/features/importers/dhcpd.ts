@@ -12,7 +12,6 @@ import {
 import type { Source } from "./includes.ts";
 import { isBmcName, splitName } from "./node-names.ts";
 import {
-  convertOption,
   iscOptionCodes,
   optionExclusion,
   optionItem,
@@ -216,7 +215,7 @@ class DhcpdReader {
       (defined?.isRecord === true && code !== 121 && code !== 249)
     )
       return note(optionExclusion(code) ?? lost("expressions and record types are not supported"));
-    const option = convertOption(code, items, defined?.type);
+    const option = this.#draft.readOption(code, items, place, defined?.type);
     if ("code" in option) values.options.set(option.code, option);
     else note(option);
   }

@@ -1,7 +1,7 @@
 import type { DhcpOption } from "../../state/model/node.ts";
 import type { Directive } from "./dnsmasq-lines.ts";
 import type { Draft, DraftGroup, Machine } from "./draft.ts";
-import { convertOption, dnsmasqOptionCodes, optionExclusion, optionItem, vendorOption } from "./options.ts";
+import { dnsmasqOptionCodes, optionExclusion, optionItem, vendorOption } from "./options.ts";
 import { lost, type Place, type Reason, reasons } from "./report.ts";
 
 export type TaggedHost = { machine: Machine; tags: Set<string> };
@@ -94,7 +94,7 @@ export class TagRules {
     if (!this.#areFixed(conditions)) return note(unknownTag);
     if (code !== 121 && code !== 249 && values.some(({ text, quoted }) => !quoted && text === "0.0.0.0"))
       return note(lost("0.0.0.0 means the dnsmasq server itself; set this option to the head's address"));
-    const option = convertOption(code, values);
+    const option = this.#draft.readOption(code, values, place);
     if (!("code" in option)) return note(option);
     const key = conditions.find((tag) => !tag.startsWith("!")) ?? "";
     this.#count += 1;

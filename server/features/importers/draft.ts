@@ -22,6 +22,7 @@ import { allGroup } from "../../state/model/lineage.ts";
 import type { ColumnChoice } from "./formats.ts";
 import { HostTable } from "./host-table.ts";
 import { type FileSystem, Includes } from "./includes.ts";
+import { convertOption, optionExclusion, type OptionType, type Word } from "./options.ts";
 import {
   changed,
   encodingHint,
@@ -233,6 +234,16 @@ export class Draft {
       );
   }
 
+  readOption(
+    code: number | undefined,
+    words: readonly Word[],
+    place: Place,
+    type?: OptionType,
+  ): DhcpOption | Reason {
+    if (optionExclusion(code) === undefined) this.checkDecoded(words, place);
+    return convertOption(code, words, type);
+  }
+
   /** Returns the password if the user has asked for passwords. */
   secret(text: string | undefined): string | undefined {
     return (this.readsSecrets && text) || undefined;
@@ -309,9 +320,6 @@ export class Draft {
 
 function hasUndecodable(value: unknown): boolean {
   if (typeof value === "string") return value.includes(undecodable);
-  // The text of a DHCP option has been encoded again.
-  if (value instanceof Uint8Array) return Buffer.from(value).includes(undecodable);
-  if (value instanceof Map) return [...value.values()].some(hasUndecodable);
   return typeof value === "object" && value !== null && Object.entries(value).flat().some(hasUndecodable);
 }
 

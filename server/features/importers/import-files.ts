@@ -189,15 +189,17 @@ const promptLine =
 /** Removes what is copied together with a command's output: the shell's prompt, colours and Markdown's code fences. */
 function withoutPasteMarks(source: Source): { input: Source; prompts: number[] } {
   const prompts: number[] = [];
-  const lines = stripVTControlCharacters(source.text)
-    .split("\n")
-    .map((line, index) => {
-      if (/^```\w*$/.test(line)) return "";
-      if (!promptLine.test(line)) return line;
-      prompts.push(index + 1);
-      return "";
-    });
-  return { input: { ...source, text: lines.join("\n") }, prompts };
+  const whole = stripVTControlCharacters(source.text);
+  let [number, counted] = [1, 0];
+  // Only the lines that can have such a mark are examined, because a table can have millions of empty rows.
+  const text = whole.replaceAll(/(?<![^\n])[^\n#$%`]*[#$%`][^\n]*/g, (line, offset: number) => {
+    if (/^```\w*$/.test(line)) return "";
+    if (!promptLine.test(line)) return line;
+    for (; counted < offset; counted += 1) if (whole[counted] === "\n") number += 1;
+    prompts.push(number);
+    return "";
+  });
+  return { input: { ...source, text }, prompts };
 }
 
 function hasContent(text: string): boolean {

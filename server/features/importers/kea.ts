@@ -4,7 +4,6 @@ import type { Source } from "./includes.ts";
 import { parseJson } from "./json.ts";
 import { keaLeaseHeader, readKeaLeases } from "./kea-leases.ts";
 import {
-  convertOption,
   iscOptionCodes,
   optionExclusion,
   optionItem,
@@ -164,9 +163,10 @@ class KeaReader {
           ? (optionExclusion(code) ?? reasons.sharedOption)
           : definition?.text("type") === "record" && code !== 121 && !isBinary
             ? lost("record types are not supported")
-            : convertOption(
+            : this.#draft.readOption(
                 code,
                 words,
+                entry.place,
                 isBinary && words.length === 1 && words[0]?.quoted === true ? "text" : type,
               )
         : vendorOption;

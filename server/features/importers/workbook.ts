@@ -119,7 +119,7 @@ function normalizeSheet(
 ): { xml: string; cells: number; layout: SheetLayout } {
   const layout: SheetLayout = { styled: [], hiddenRows: new Set(), merged: mergedAreas(xml) };
   let [row, column, rows, filledRows, columns] = [0, 0, 0, 0, 1];
-  const normalized = xml.replaceAll(
+  const normalized = withoutEmptyRows(xml).replaceAll(
     /<((?:\w+:)?(row|c))(\s[^<>]*?)?(\/?)>/g,
     (tag, name: string, kind: string, attributes: string = "", empty: string) => {
       const [, letters = "", number] = /\sr\s*=\s*["']([A-Z]*)(\d+)["']/.exec(attributes) ?? [];
@@ -143,6 +143,15 @@ function normalizeSheet(
     },
   );
   return { xml: normalized, cells: filledRows * columns + rows, layout };
+}
+
+/** A sheet with formatted columns can store a million rows without values. A row without a number follows the one before it, which must stay. */
+function withoutEmptyRows(xml: string): string {
+  if (/<(?:\w+:)?row(?=[\s/>])(?![^<>]*\sr\s*=)/.test(xml)) return xml;
+  return xml.replaceAll(
+    /<(?:\w+:)?row\s[^<>]*?(?:\/>|>(?:\s*<(?:\w+:)?c(?:\s[^<>]*)?\/>)*\s*<\/(?:\w+:)?row>)/g,
+    "",
+  );
 }
 
 function columnLetters(column: number): string {

@@ -50,6 +50,7 @@ test("an undecodable byte in a value that the import uses is an error that names
     [`Hostname,MAC,BMC IP,BMC password\nn1,${mac},10.1.0.1,größe\n`, "--secrets"],
     [`Hostname,MAC,Site\nn1,${mac},Gebäude\n`, "--where", "Site!=Gebäude"],
     [`\nhost büro1 { hardware ethernet ${mac}; }\n`],
+    [`\nhost n1 { hardware ethernet ${mac}; option root-path "/größe"; }\n`],
     [`\n[büro]\nn1 ansible_host=10.0.0.5\n`, "--from", "ansible"],
   ]) {
     const { status, stderr } = await imported(t, [latin1(text)], ...flags);

@@ -147,7 +147,7 @@ it("another encoding must be named for a value, and then applies to included fil
   writeFileSync(main, 'include "included.conf";\n');
   writeFileSync(
     included,
-    '# Größe\nhost n001 { hardware ethernet 02:00:5e:0a:00:01; fixed-address 10.0.1.11; option root-path "/größe"; }\nhost né { }\n',
+    '# Größe\nhost n001 { hardware ethernet 02:00:5e:0a:00:01; fixed-address 10.0.1.11; option root-path "/größe"; }\n',
     "latin1",
   );
   const refused = await provision(`import ${main} --from isc`);

@@ -92,3 +92,16 @@ test("the report counts the nodes of each sheet, and a hidden sheet is read only
   assert.match(tableLines(imported).join("\n"), /w\[Servers\]: 2 nodes[^]*w\[Disks\]: 1 node [^]*--sheet/);
   assert.deepEqual([lost, (await read(bytes, "old")).serials], [["the whole sheet"], ["DDD444"]]);
 });
+
+test("formatted rows without values are dropped, and the others keep their numbers", async () => {
+  const empty = (number: number) => row(`<c r="A${number}" s="1"/>`, ` r="${number}"`);
+  const rows = [row(text("Serial"), ' r="1"'), empty(2), '<row r="3"/>', row(text("AB1234567"), ' r="4"')];
+  const [{ rows: kept }] = await readWorkbook(
+    workbook({ name: "a", rows: rows.join("") + empty(20_000_000) }),
+    "w",
+  );
+  assert.deepEqual(
+    kept.map(({ line }) => line),
+    [1, 2, 4],
+  );
+});
