@@ -51,7 +51,7 @@ export function siteScene(t: TestContext, provision: Program, source: string, um
     const text = readFileSync(join(site, "cluster.yaml"), "utf8");
     write({ "cluster.yaml": text.replaceAll(/\b10\.\d+\.\d+\./g, "10.9.0.") });
   };
-  return { head, config, site, write, run, copyExample };
+  return { head, config, site, umask, write, run, copyExample };
 }
 
 type Scene = ReturnType<typeof siteScene>;
@@ -99,7 +99,8 @@ export const releasedSites: readonly {
   {
     name: "files with their own permissions",
     dependsOnUmask: true,
-    script: ({ site, write, run }) => {
+    // A file that is more readable than the umask allows would make the unmarked ones stand out as private.
+    script: ({ site, umask, write, run }) => {
       write(
         {
           "cluster.yaml":
@@ -116,7 +117,12 @@ export const releasedSites: readonly {
           "files/token.age": "age-encryption.org/v1\n",
           "files/variables.yml": "$ANSIBLE_VAULT;1.1;AES256\n",
         },
-        { "files/sudoers.d/site": 0o440, "files/db": 0o600, "files/script": 0o750, "files/motd": 0o640 },
+        {
+          "files/sudoers.d/site": 0o440 & ~umask,
+          "files/db": 0o600,
+          "files/script": 0o750 & ~umask,
+          "files/motd": 0o640 & ~umask,
+        },
       );
       return run("apply", site);
     },
