@@ -23,16 +23,7 @@ import type { ColumnChoice } from "./formats.ts";
 import { HostTable } from "./host-table.ts";
 import { type FileSystem, Includes } from "./includes.ts";
 import { convertOption, optionExclusion, type OptionType, type Word } from "./options.ts";
-import {
-  changed,
-  encodingHint,
-  ImportReport,
-  irrelevant,
-  lost,
-  type Place,
-  type Reason,
-  reasons,
-} from "./report.ts";
+import { changed, ImportReport, irrelevant, lost, type Place, type Reason, reasons } from "./report.ts";
 
 /** The values that both machines and groups have. */
 export type SharedValues = {
@@ -154,7 +145,7 @@ export class Draft {
     const encoding = this.#files.failedEncoding?.();
     if (encoding === undefined || !hasUndecodable(value)) return;
     const message = `${file}:${line}: the encoding of ${what} is not ${encoding.toUpperCase()}`;
-    throw new AppError("invalid", message, { hint: encodingHint });
+    throw new AppError("invalid", message, { reason: { code: "undecodable" } });
   }
 
   add(machine: Machine): void {

@@ -94,9 +94,6 @@ export class ImportReport {
   }
 }
 
-export const encodingHint =
-  "save the file as UTF-8 or .xlsx, or name its encoding, as in --encoding windows-1252";
-
 /** Creates the error for a file that its own program would refuse. */
 export function syntaxError({ file, line }: Place, message: string): AppError {
   return new AppError("invalid", `${file} cannot be read`, {

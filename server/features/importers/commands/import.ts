@@ -1,6 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type ColumnChoice, columnFields, type Format, formats, type RowCondition } from "../formats.ts";
-import { encodingHint } from "../report.ts";
 import { undecodable } from "../../../base/lib/decode-text.ts";
 import { AppError, orUndefined } from "../../../base/lib/errors.ts";
 import { act, type CommandText, define } from "../../../cli/define.ts";
@@ -203,20 +202,24 @@ function withHints<T>(convert: () => T): T {
     return convert();
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
-    // An error that quotes an undecodable header or value is not about that text, but about its encoding.
-    if (
-      [error.message, ...error.errors.map(({ message }) => message)].some((text) =>
-        text.includes(undecodable),
-      )
-    )
-      throw new AppError(error.code, error.message, { errors: error.errors, hint: encodingHint });
-    // A list with more machines than names usually has rows or sheets of other things.
-    if (error.reason?.code !== "more-machines-than-names") throw error;
-    throw new AppError(error.code, error.message, {
-      errors: error.errors,
-      hint: "select the machines with --where HEADER=VALUE, or one sheet with --sheet",
-    });
+    const hint = hintFor(error);
+    throw hint === undefined
+      ? error
+      : new AppError(error.code, error.message, { errors: error.errors, hint });
   }
+}
+
+function hintFor({ message, errors, reason }: AppError): string | undefined {
+  // An error that quotes an undecodable header or value is not about that text, but about its encoding.
+  const isGarbled = [message, ...errors.map((each) => each.message)].some((line) =>
+    line.includes(undecodable),
+  );
+  if (isGarbled || reason?.code === "undecodable")
+    return "save the file as UTF-8 or .xlsx, or name its encoding, as in --encoding windows-1252";
+  // A list with more machines than names usually has rows or sheets of other things.
+  return reason?.code === "more-machines-than-names"
+    ? "select the machines with --where HEADER=VALUE, or one sheet with --sheet"
+    : undefined;
 }
 
 function knownEncoding(name: string): string {
