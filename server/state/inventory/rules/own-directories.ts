@@ -105,7 +105,9 @@ async function lastUsers(
 ): Promise<Map<string, User>> {
   const wanted = new Set(moves.map(({ place }) => place));
   const users = new Map<string, User>();
+  const values = new Set(moves.flatMap(({ node }) => ownValuesOf(node)));
   const note = (user: User): void => {
+    if (!ownValuesOf(user).some((value) => values.has(value))) return;
     for (const place of placesOf(user, stored)) if (wanted.delete(place)) users.set(place, user);
   };
   for (const node of stored.nodes()) note(node);
@@ -115,6 +117,11 @@ async function lastUsers(
     if (wanted.size === 0) break;
   }
   return users;
+}
+
+/** Returns the values of `{name}` and `{ip4}`. Only a node that shares one of them can have had the same directory. */
+function ownValuesOf({ name, ip }: User): string[] {
+  return [name, ip.slice(ip.lastIndexOf("."))];
 }
 
 function placesOf(user: User, directory: Directory): string[] {
