@@ -27,12 +27,15 @@ export type LocalFiles = FileSystem & { decode: (bytes: Buffer, name: string) =>
 
 /** `named` is the encoding that the user has named. */
 export function localFiles(named = "utf-8"): LocalFiles {
+  const namesUtf16 = new TextDecoder(named).encoding.startsWith("utf-16");
   let failed: string | undefined;
   const decode = (bytes: Buffer, name: string): string => {
-    // One name must not garble the files of a command that are UTF-8. Null bytes are valid in UTF-8, but only UTF-16 has them in a text.
-    const isPlain = isUtf8(bytes) && !bytes.includes(0);
-    const text = decodeLeniently(bytes, name, isPlain ? "utf-8" : named);
-    if (!isPlain && text.includes(undecodable)) failed = named;
+    // One name must not garble the other files of a command. Null bytes are valid in UTF-8, but only UTF-16 has them in a text.
+    const isWide = bytes.includes(0);
+    const isPlain = !isWide && isUtf8(bytes);
+    const encoding = isPlain || isWide !== namesUtf16 ? "utf-8" : named;
+    const text = decodeLeniently(bytes, name, encoding);
+    if (!isPlain && text.includes(undecodable)) failed = encoding;
     return text;
   };
   return { inspect, decode, read: (path) => decode(readFileSync(path), path), failedEncoding: () => failed };

@@ -80,6 +80,14 @@ test("a named encoding leaves the files in UTF-8 as they are", async (t) => {
     );
 });
 
+test("UTF-16 as the named encoding does not apply to a file with one byte for each character", async (t) => {
+  const files = [
+    Buffer.from(`Hostname,MAC\nn1,${mac}\n`, "utf16le"),
+    latin1("Hostname,MAC,Site\nlogin,02:00:00:00:00:02,Büro\n"),
+  ];
+  assert.match((await imported(t, files, "--encoding", "utf-16le")).stdout, /login:.*n1:|n1:.*login:/s);
+});
+
 test("an .xls file and a damaged workbook are named as such", async (t) => {
   const xls = Buffer.from("d0cf11e0a1b11ae100000000", "hex");
   assert.match((await imported(t, [xls])).stderr, /is an \.xls workbook.*save it as \.xlsx/s);
