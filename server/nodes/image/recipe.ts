@@ -171,10 +171,10 @@ function withOneKernel(
   packages: readonly string[],
   { name, packages: requested = [] }: BuildRequest,
   previous: ImageVersion | undefined,
-  { onNote }: RecipeContext,
+  { store, onNote }: RecipeContext,
 ): string[] {
   const kept = packages.filter((entry) => !requested.includes(entry));
-  const purged = previous === undefined || namesKernel(requested) ? [] : purgedKernels(kept, previous);
+  const purged = previous === undefined || namesKernel(requested) ? [] : purgedKernels(kept, previous, store);
   const dropped = [...replacedKernels(kept, requested), ...purged];
   if (dropped.length > 0)
     onNote?.(

@@ -36,6 +36,7 @@ test("a kernel replaces the packages of other kernels, and nothing else", () => 
       ["kernel-rt", "kernel-core-5.14.0-427.el9"],
       ["kernel-tools", "kernel-headers"],
     ],
+    ["kernel-5.14.0-503.el9.x86_64", ["kernel-rt.x86_64"], ["kernel-modules-extra-5.14.0-503.el9"]],
     ["linux-headers-rt-amd64", [], [cloud]],
     ["htop", [], [cloud, rt]],
   ] as const)
@@ -58,6 +59,21 @@ test("a stored list with several kernels keeps the installed one", (t) => {
     nextList(t, virtual, { [rt]: "1" }, {}, "Provides: a, linux-headers-generic (= 1)\n"),
     virtual,
   );
+});
+
+test("a stored list keeps the kernel that was added last, even if a later build has brought the other one back", (t) => {
+  const store = temporaryDirectory(t);
+  const add = (daysAgo, packages, kernel) =>
+    addVersion(store, "work", daysAgo, "current", {
+      additions: { from: "debian-13", packages },
+      packages: { [kernel]: "1" },
+    });
+  add(3, [cloud], cloud);
+  add(2, [cloud, rt], rt);
+  add(1, ["htop", cloud, rt], cloud);
+  const context = { store, siteDirectory: join(store, "none"), tag: "current" };
+  const { additions } = resolveRecipe({ name: "work", packages: ["gcc"] }, context);
+  assert.deepEqual(additions?.packages, ["gcc", "htop", rt]);
 });
 
 test("an added kernel replaces the definition's", async () => {
