@@ -4,23 +4,34 @@ import { mayHoldCredential, secretKindOf } from "../state/model/settings/secret-
 import { bytesOf, keepsMode, kindOf, type SentEntry, type SiteEntry } from "../state/model/site-files.ts";
 import type { CheckoutAccess, LocalFile } from "../state/site-files/checkout-access.ts";
 
-type Checkout = { directory: string; access: CheckoutAccess; warnings: string[] };
+/** `peers` has the files to compare with, if those are not all files of the site. */
+type Checkout = {
+  directory: string;
+  access: CheckoutAccess;
+  peers?: CheckoutAccess | undefined;
+  warnings: string[];
+};
 
 /** Adds to a template, one of Slurm's files or a part of an image definition what the permissions of its local file show. */
 export function withPrivacy(entry: SiteEntry, file: LocalFile | undefined, checkout: Checkout): SentEntry {
   if (file === undefined) return entry;
   const isOwnerOnly = checkout.access.isOwnerOnly(file);
-  const judged = checkout.access.isStricter(file)
+  const judged = (checkout.peers ?? checkout.access).isStricter(file)
     ? { ...entry, private: true, ...(mayStayPublic(entry, isOwnerOnly) && { unlessPublic: true }) }
     : withSlurmPrivacy(entry, checkout);
   return { ...judged, ...(isOwnerOnly && { ownerOnly: true }) };
 }
 
-/** Only a template's files have the field `secret`. The other entries need a way to become private, and that is the mode 0600. */
+/**
+ * Only a template's files have the field `secret`. The other entries need a way to become private, and that is the mode 0600.
+ * Users' commands read Slurm's standard files, so one of those needs a password too.
+ */
 function mayStayPublic(entry: SiteEntry, isOwnerOnly: boolean): boolean {
   if (holdsSecret(entry)) return false;
   if (kindOf(entry.path) === "template") return true;
-  return !isOwnerOnly && !isForController(entry) && !mayHoldCredential(bytesOf(entry).toString());
+  if (!isOwnerOnly) return !isForController(entry);
+  const isStandard = kindOf(entry.path) === "slurm" && !entry.path.includes("/");
+  return isStandard && !mayHoldCredential(bytesOf(entry).toString());
 }
 
 /**

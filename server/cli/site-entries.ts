@@ -6,7 +6,7 @@ import { exceedsLimit, limits } from "../base/lib/limits.ts";
 import { definitionErrors } from "../nodes/image/definition-errors.ts";
 import { contentError, contentUnavailable } from "../state/inventory/file/source-content.ts";
 import { bytesOf, itemOf, kindOf, type SentEntry, siteFilesOf } from "../state/model/site-files.ts";
-import type { CheckoutAccess } from "../state/site-files/checkout-access.ts";
+import { CheckoutAccess } from "../state/site-files/checkout-access.ts";
 import { type Listed, listEntries, withContent } from "../state/site-files/listing.ts";
 import { pathErrors } from "../state/site-files/tree.ts";
 import { withPrivacy } from "./entry-privacy.ts";
@@ -22,13 +22,15 @@ export function readSiteEntries(directory: string, names: readonly string[], acc
   const found: Found = { entries: [], errors: [], warnings: [] };
   const onError = (source: string, error: unknown): void =>
     void found.errors.push({ source, path: [], message: messageOf(error) });
-  for (const each of storable(directory, listSite(directory, names, access, onError), found)) {
+  const listed = storable(directory, listSite(directory, names, access, onError), found);
+  const definitions = definitionsWithPrivateFiles(directory, listed);
+  for (const each of listed) {
     const { path } = each.entry;
+    const checkout = { directory, access, peers: definitions.get(itemOf(path)), warnings: found.warnings };
     try {
       const entry = withContent(each);
       const error = contentError(path, bytesOf(entry));
-      if (error === undefined)
-        found.entries.push(withPrivacy(entry, each.file, { directory, access, warnings: found.warnings }));
+      if (error === undefined) found.entries.push(withPrivacy(entry, each.file, checkout));
       else {
         const source = error.line === undefined ? path : `${path}:${error.line}`;
         const message = error.message.replace(`${source} `, "");
@@ -68,6 +70,25 @@ export function listSite(
   ]);
   for (const { file } of listed) if (file !== undefined) access.add(file);
   return listed;
+}
+
+/**
+ * Returns the permissions of each image definition in which one file is stricter than another. A build compares a definition's files
+ * only with each other, so it could not tell them apart if all were stored as private.
+ */
+function definitionsWithPrivateFiles(
+  directory: string,
+  listed: readonly Listed[],
+): Map<string, CheckoutAccess> {
+  const found = new Map<string, CheckoutAccess>();
+  for (const [item, parts] of Map.groupBy(listed, ({ entry }) => itemOf(entry.path))) {
+    if (kindOf(item) !== "image") continue;
+    const access = new CheckoutAccess(join(directory, item));
+    const files = parts.flatMap(({ file }) => file ?? []);
+    for (const file of files) access.add(file);
+    if (files.some((file) => access.isStricter(file))) found.set(item, access);
+  }
+  return found;
 }
 
 /** Leaves out the largest image definitions until the rest is within the limits. Those are still parsed, and can be built from the directory. */

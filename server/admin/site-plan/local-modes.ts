@@ -3,7 +3,14 @@ import type { Target } from "../../state/inventory/target.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { PlanResponse } from "../../state/model/responses/changes.ts";
 import { privatePathsOf } from "../../state/model/settings/secret-files.ts";
-import { kindOf, type SentEntry, type SiteEntry, templatePath } from "../../state/model/site-files.ts";
+import { mayAddCredential } from "../../state/model/settings/secret-kinds.ts";
+import {
+  bytesOf,
+  kindOf,
+  type SentEntry,
+  type SiteEntry,
+  templatePath,
+} from "../../state/model/site-files.ts";
 import { nodeFileOf } from "../../state/model/file-diffs.ts";
 import { templateUses } from "./shown-changes.ts";
 
@@ -14,15 +21,17 @@ export function entriesToStore(sent: readonly SentEntry[], directory: Directory)
   const uses = sent.some(({ path, unlessPublic }) => unlessPublic === true && kindOf(path) === "template")
     ? templateUses([directory], privatePathsOf([...directory.groups(), ...directory.nodes()]))
     : undefined;
-  const isPublic = (path: string): boolean => {
+  const staysPublic = (entry: SiteEntry): boolean => {
+    const { path } = entry;
     const stored = directory.siteFiles().get(path);
     if (stored?.base64 === undefined || stored.private === true) return false;
     // A template is public only through a file that uses it.
-    return kindOf(path) !== "template" || uses?.get(path) === false;
+    if (kindOf(path) === "template") return uses?.get(path) === false;
+    return !mayAddCredential(bytesOf(stored).toString(), bytesOf(entry).toString());
   };
   return sent.map(({ unlessPublic, ownerOnly: _ownerOnly, ...entry }) => {
     const { private: _private, ...readable } = entry;
-    return unlessPublic === true && isPublic(entry.path) ? readable : entry;
+    return unlessPublic === true && staysPublic(entry) ? readable : entry;
   });
 }
 

@@ -18,7 +18,9 @@ export const sentEntrySchema = siteEntrySchema.extend({
   unlessPublic: z
     .boolean()
     .exactOptional()
-    .describe("Whether `private` is ignored if the stored file at this path is public."),
+    .describe(
+      "Whether `private` is ignored if the stored file at this path is public, and the new content seems to add no password.",
+    ),
   ownerOnly,
 });
 

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { chmodSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { privateFilesOf } from "../../../server/nodes/image/edit/private-files.ts";
 import { filesOf } from "../../../server/state/inventory/file-access.ts";
 import { isPrivateFile, secretKindOf } from "../../../server/state/model/settings/secret-kinds.ts";
 import { offlineHead } from "../../support/head/offline-head.ts";
@@ -108,6 +109,29 @@ test("a pull under the umask 027 does not hide a public file of an image definit
     (file) => statSync(join(directory, "copy", name(file))).mode & 0o777,
   );
   assert.deepEqual(modes, [0o644, 0o600, 0o600, 0o600]);
+});
+
+test("a pull hides no public file that only resembles a password, and none of Slurm's standard files", async (t) => {
+  const { describe, save, run, site, directory } = scene(t);
+  const nsswitch = "images.d/web/rootfs/etc/nsswitch.conf";
+  const files = { [nsswitch]: "passwd: files", "plugstack.conf": "# a", "acct_gather.conf": "Password=a" };
+  save({ "images.d/web/image.yaml": "from: debian-13\n", ...files });
+  await run("apply", describe(""), "--yes");
+  save({ [nsswitch]: "passwd: files sss" }, 0o640);
+  save({ "plugstack.conf": "# b", "acct_gather.conf": "Password=a" }, 0o600);
+  await run("apply", site, "--yes");
+  await run("export", `${directory}/copy/`, "--secrets");
+  const modes = Object.keys(files).map((file) => statSync(join(directory, "copy", file)).mode & 0o777);
+  assert.deepEqual(modes, [0o644, 0o644, 0o600]);
+});
+
+test("a private file stays private in the build of a definition that a pull under the umask 027 has added", async (t) => {
+  const { describe, save, run, directory } = scene(t);
+  save({ "images.d/web/image.yaml": "from: debian-13\n", "images.d/web/rootfs/motd": "a" }, 0o640);
+  save({ "images.d/web/rootfs/license": "b" }, 0o600);
+  await run("apply", describe(""), "--yes");
+  await run("export", `${directory}/copy/`, "--secrets");
+  assert.deepEqual(privateFilesOf(join(directory, "copy/images.d/web")), ["rootfs/license"]);
 });
 
 test("the consent for a directory does not cover a well-known secret in it", async (t) => {

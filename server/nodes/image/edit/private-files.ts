@@ -1,7 +1,7 @@
 import { lstatSync, readFileSync, realpathSync, statSync } from "node:fs";
 import path from "node:path";
 import { contentOf, maxContentLength } from "../../../state/model/settings/file-content.ts";
-import { isPrivateFile, mayHoldCredential } from "../../../state/model/settings/secret-kinds.ts";
+import { isPrivateFile, mayAddCredential } from "../../../state/model/settings/secret-kinds.ts";
 import { CheckoutAccess } from "../../../state/site-files/checkout-access.ts";
 import { resolveInside } from "../foreign-tree.ts";
 import { entriesBelow } from "../walk.ts";
@@ -33,12 +33,19 @@ export function privateFilesOf(directory: string, installed?: Installed): string
     if (isPrivateFile(name, { content: bytes && contentOf(bytes) })) return name;
     if (!access.isStricter(file)) return [];
     if (installed === undefined || access.isOwnerOnly(file)) return name;
-    return isPublicIn(installed, name) && !mayHoldCredential(bytes?.toString() ?? "") ? [] : name;
+    const former = publicCopyIn(installed, name);
+    if (former === undefined) return name;
+    return bytes !== undefined && mayAddCredential(readFileSync(former).toString(), bytes.toString())
+      ? name
+      : [];
   });
 }
 
-function isPublicIn({ files, root }: Installed, name: string): boolean {
+/** Returns the place of a file in the image's tree, if all users can read it there. */
+function publicCopyIn({ files, root }: Installed, name: string): string | undefined {
   const inImage = path.relative(files, name);
   const place = inImage.startsWith("../") ? undefined : resolveInside(root, `/${inImage}`);
-  return place !== undefined && (statSync(place).mode & 0o004) !== 0;
+  if (place === undefined) return undefined;
+  const status = statSync(place);
+  return status.isFile() && (status.mode & 0o004) !== 0 ? place : undefined;
 }

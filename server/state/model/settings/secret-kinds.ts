@@ -40,9 +40,20 @@ export function secretKindOf(file: string, content: FileContent): string | undef
   )?.kind;
 }
 
+function countCredentials(text: string): number {
+  return (
+    text.match(/(?:pass(?:word|wd)?|secret|token|key)["']?[ \t]*[=:]|\bBearer |:\/\/[^\s/]*@/gi)?.length ?? 0
+  );
+}
+
 /** Returns true if a text looks as if it had a password. This is only a guess, for a file whose permissions suggest the same. */
 export function mayHoldCredential(text: string): boolean {
-  return /(?:pass(?:word|wd)?|secret|token|key)["']?[ \t]*[=:]|\bBearer |:\/\/[^\s/]*@/i.test(text);
+  return countCredentials(text) > 0;
+}
+
+/** Like `mayHoldCredential`, for the update of a public file. What that has already is no password, such as `passwd:` in nsswitch.conf. */
+export function mayAddCredential(before: string, after: string): boolean {
+  return countCredentials(after) > countCredentials(before);
 }
 
 /** A single character in another encoding makes a text binary. A program, which may contain sample keys, has no text. */

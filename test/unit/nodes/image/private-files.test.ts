@@ -37,7 +37,9 @@ test("a definition's files are compared with the most readable one, and a pull d
   writeSiteFiles(directory, { "image.yaml": "from: base", "rootfs/license": "b" }, 0o600);
   const pulled = { "rootfs/issue": "c", "rootfs/new": "d", "rootfs/db": "password=e" };
   writeSiteFiles(directory, pulled, 0o640);
-  const current = writeSiteFiles(temporaryDirectory(t), { issue: "", db: "", license: "" });
+  writeSiteFiles(directory, { "rootfs/nsswitch.conf": "passwd: files sss" }, 0o640);
+  const installed = { issue: "", db: "", license: "", "nsswitch.conf": "passwd: files" };
+  const current = writeSiteFiles(temporaryDirectory(t), installed);
   const definition = { ...noChanges, from: "base", directory, files: "rootfs" };
   const kept = writeDeriveInputs(join(temporaryDirectory(t), "shared"), "work", definition, "apt", current);
   assert.deepEqual(kept.toSorted(), ["image.yaml", "rootfs/db", "rootfs/license", "rootfs/new"]);
