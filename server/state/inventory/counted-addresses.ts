@@ -26,18 +26,17 @@ export function withCountedAddresses<T extends { settings?: Settings }>(
 }
 
 function withCountedBmc(settings: Settings, index: number, report: Report): Settings {
-  const first = countedBmcAddress(settings.bmc?.address ?? "");
-  if (first === undefined) return settings;
+  const counted = countedBmcAddress(settings.bmc?.address ?? "");
+  if (counted === undefined) return settings;
+  const { before, first, after } = counted;
   const number = ipv4ToNumber(first) + index;
   if (number >= 2 ** 32)
     report(
       ["settings", "bmc", "address"],
       `${first}+ runs out of addresses before the last node of the range`,
     );
-  return {
-    ...settings,
-    bmc: { ...settings.bmc, address: number < 2 ** 32 ? ipv4FromNumber(number) : first },
-  };
+  const address = `${before}${number < 2 ** 32 ? ipv4FromNumber(number) : first}${after}`;
+  return { ...settings, bmc: { ...settings.bmc, address } };
 }
 
 /** Reports each address with a `+` in a group's settings. The members of a group have no order. */

@@ -22,9 +22,15 @@ export function parseBmcAddress(text: string): BmcAddress | undefined {
   return { host: canonicalHost(ipv6 === undefined ? name : `[${ipv6}]`), port, isUrl: scheme !== undefined };
 }
 
-/** Returns the start of a sequence of addresses, which is written `10.16.1.11+`. Returns undefined for other text. */
-export function countedBmcAddress(text: string): Ipv4 | undefined {
-  return text.endsWith("+") ? parseIpv4(text.slice(0, -1)) : undefined;
+/** A sequence of addresses. Each has the text `before` and `after` its IPv4 address, such as a scheme and a port. */
+type CountedAddress = { before: string; first: Ipv4; after: string };
+
+/** Reads a sequence of addresses, such as `10.16.1.11+` or `https://10.16.1.11+:8443`. Returns undefined for other text. */
+export function countedBmcAddress(text: string): CountedAddress | undefined {
+  const [, before = "", start = "", after = ""] = /^(https:\/\/)?([\d.]+)\+([:/].*)?$/i.exec(text) ?? [];
+  const first = parseIpv4(start);
+  if (first === undefined) return undefined;
+  return parseBmcAddress(`${before}${first}${after}`)?.host === first ? { before, first, after } : undefined;
 }
 
 /** Returns `HOST:PORT` as in a URL. */

@@ -196,3 +196,12 @@ test("bmc.address counts up over a range, but not in a group", async (t) => {
   assert.match(await refuse("set-node", "n[1-3]", "--setting", "bmc.address=255.255.255.254+"), /runs out/);
   assert.match(await refuse("set-node", "n1", "--setting", "bmc.address=bmc1+"), /"bmc1\+" is not/);
 });
+
+test("bmc.address also counts up inside a URL, and before a port", async (t) => {
+  const { run, refuse, core } = await rack(t);
+  for (const form of ["https://#", "https://#:8443/redfish/v1", "#:624"]) {
+    await run("set-node", "n[1-3]", "--setting", `bmc.address=${form.replace("#", "10.16.1.11+")}`);
+    assert.equal(core.directory.byName("n3").settings.bmc.address, form.replace("#", "10.16.1.13"));
+  }
+  assert.match(await refuse("set-node", "n1", "--setting", "bmc.address=10.16.1.11+:x"), /is not an address/);
+});
