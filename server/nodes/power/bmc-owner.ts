@@ -26,6 +26,8 @@ const placeholderUuids = [
   "03020100-0504-0706-0809-0a0b0c0d0e0f",
   "12345678-1234-5678-90ab-cddeefaabbcc",
   "00112233-4455-6677-8899-aabbccddeeff",
+  "00000000-0000-0000-0807-060504030201",
+  "8a95d198-7f46-11e5-bf8b-08002704d48e",
   // Dell derives the UUID from the service tag, and a spare board has none.
   "4c4c4544-0000-2010-8020-80c04f202020",
 ] as Uuid[];

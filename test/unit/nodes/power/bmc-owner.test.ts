@@ -149,6 +149,14 @@ test("a UUID is recognized in the byte orders of RFC 4122, SMBIOS and IPMI", () 
     "030201efec3c449a184e3d7ba0521c6f",
   ])
     assert.ok(uuidForms(bytes).includes(uuid), bytes);
-  for (const bytes of ["", "OpenBmc", "0".repeat(32), "fe".repeat(16), "00020003000400050006000700080009"])
+  for (const bytes of [
+    "",
+    "OpenBmc",
+    "0".repeat(32),
+    "fe".repeat(16),
+    "00020003000400050006000700080009",
+    "00000000-0000-0000-0807-060504030201",
+    "8a95d198-7f46-11e5-bf8b-08002704d48e",
+  ])
     assert.deepEqual(uuidForms(bytes), [], bytes);
 });
