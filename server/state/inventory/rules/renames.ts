@@ -14,16 +14,17 @@ type Effect = { subject: string; text: string; nodes: ClusterNode[] };
 const mostListed = 5;
 
 /**
- * Refuses a rename that would do more to running nodes than replace names. An effect counts only if the new names alone would have it
- * too, because the other values of the same change are meant to have effects.
+ * Refuses a rename that would do more to running nodes than replace names. An effect counts only if the new names alone would have it,
+ * both before and after the other values of the same change, because those are meant to have effects.
  */
 export async function renameEffects(review: Proposed): Promise<Notes> {
   const { change, stored, proposed, view, restores, outcomes } = review;
   const names = restores ? undefined : newNamesOf(change, stored, proposed);
   if (names === undefined) return {};
   let effects = effectsOn(view.isUp, await outcomes(), review);
-  if (effects.length > 0 && change.renamesGroup !== true) {
-    const alone = namesAlone(names, review);
+  for (const comparisonOf of change.renamesGroup === true ? [] : [namesFirst, namesLast]) {
+    if (effects.length === 0) break;
+    const alone = comparisonOf(names, review);
     effects = shared(effects, effectsOn(view.isUp, await outcomes(alone), alone));
   }
   if (effects.length === 0) return {};
@@ -69,9 +70,29 @@ function shared(effects: readonly Effect[], others: readonly Effect[]): Effect[]
 }
 
 /** Returns the comparison for only the new names of a change. Neither side has the removed nodes, whose names others may get. */
-function namesAlone({ nodes, groups, all }: NewNames, { change, stored: now }: Proposed): Comparison {
-  const remaining = proposedDirectory(now, { ...noChange, removed: change.removed });
-  const stored = { ...remaining, services: now.services };
+function namesFirst(names: NewNames, { change, stored }: Proposed): Comparison {
+  const remaining = proposedDirectory(stored, { ...noChange, removed: change.removed });
+  return renamingOf(names, { ...remaining, services: stored.services });
+}
+
+/** Returns the comparison of a change's result with the old names and with the new ones. Neither side has the added nodes. */
+function namesLast(names: NewNames, { change, stored, proposed }: Proposed): Comparison {
+  const added = change.added.flatMap(({ name }) => proposed.byName(name) ?? []);
+  const oldNames = {
+    nodes: names.nodes.map(({ before, after }) => ({ before: after, after: before })),
+    groups: new Map(names.groups.entries().map(([old, name]) => [name, old] as const)),
+    all: names.all,
+  };
+  const result = proposedDirectory(proposed, { ...noChange, removed: added });
+  const services = stored
+    .services()
+    .map(
+      (service) => change.savedServices.find(({ after }) => after.name === service.name)?.after ?? service,
+    );
+  return renamingOf(names, { ...renamingOf(oldNames, result).proposed, services: () => services });
+}
+
+function renamingOf({ nodes, groups, all }: NewNames, stored: Directory): Comparison {
   const nodeNames = new Map(nodes.map(({ before, after }) => [before.id, after.name]));
   const isMember = (owner: Pick<Group, "groups">): boolean =>
     owner.groups?.some((name) => groups.has(name)) === true;
