@@ -273,9 +273,11 @@ export class Inventory {
   async #prepareRemovals(removed: readonly ClusterNode[]): Promise<Removal[]> {
     const { records } = this.#deps;
     if (removed.length > 0) await records?.flush();
+    const { hasBeenUp } = this.#deps.view();
     return removed.map((node) => ({
       node,
       wasUp: this.isUp(node),
+      hasRun: hasBeenUp?.(node) !== false,
       lastBoot: records?.lastBootOf(node),
     }));
   }

@@ -7,10 +7,12 @@ import { type LearnedMachine, learnedMachines } from "../model/learned-machine.t
 import type { ActionReport } from "../model/requests.ts";
 import type { ActionResponse, HistoryEntryResponse } from "../model/responses/changes.ts";
 import type { Group, SshHostKey } from "../model/node.ts";
+import type { Settings } from "../model/settings/settings.ts";
 import type { Serial } from "../model/serial-number.ts";
-import { type PackedFiles, Packer } from "./contents/pack.ts";
+import { type Files, listDigestOf, type Packed, type PackedFiles, Packer } from "./contents/pack.ts";
 import {
   type ContentSource,
+  packedFilesOf,
   replacedLists,
   unpackEntries,
   unpackLists,
@@ -52,6 +54,9 @@ export type HistoryRecord = Author & {
 
 /** `keys` are machine IDs, names of groups and paths of site files. `formerName` finds a node that has been removed or renamed. */
 export type Touched = { keys: readonly string[]; formerName?: string };
+
+/** The nodes and groups that one change has altered or removed, as they were before it. A group that it has added has no value. */
+export type FormerPlaces = { nodes: FormerNode[]; groups: Map<string, Group | undefined> };
 
 /** Limits on the size of the retained history. */
 export type HistoryLimits = { changes: number; bytes: number };
@@ -256,20 +261,33 @@ export class HistoryStore {
     return { nodes, groups, services, siteFiles, learned };
   }
 
-  /** Yields the former states of all changed and removed nodes, newest first. Of their settings, they have only the mounts. */
-  async *formerNodes(): AsyncGenerator<FormerNode> {
+  /** Yields what each change has replaced, newest first. Of the settings, it has only the mounts and the links. */
+  async *formerPlaces(): AsyncGenerator<FormerPlaces> {
     const rows = await this.#database.db
       .selectFrom("history")
       .select("before")
       .orderBy("number", "desc")
       .execute();
     const pause = pacer();
+    const linksByList = new Map<string | undefined, Files>();
+    const placesOf = async (owner: Packed<Pick<Group, "name" | "settings">>): Promise<Settings> => {
+      const digest = listDigestOf(owner.settings);
+      const files = linksByList.get(digest) ?? onlyLinks(await packedFilesOf(this.#contents, owner));
+      if (digest !== undefined) linksByList.set(digest, files);
+      const mounts = owner.settings?.mounts;
+      return mounts === undefined ? { files } : { mounts, files };
+    };
     for (const row of rows) {
-      for (const [, packed] of this.#parse(row.before).nodes) {
-        if (!packed) continue;
-        const { settings: { mounts } = {}, ...node } = packed;
-        yield mounts === undefined ? node : { ...node, settings: { mounts } };
+      const { nodes, groups } = this.#parse(row.before);
+      const former: FormerPlaces = { nodes: [], groups: new Map() };
+      for (const [name, group] of groups)
+        former.groups.set(name, group ? { ...group, settings: await placesOf(group) } : undefined);
+      for (const [, node] of nodes) {
+        if (!node) continue;
+        const { settings, ...values } = node;
+        former.nodes.push(settings === undefined ? values : { ...values, settings: await placesOf(node) });
       }
+      yield former;
       await pause();
     }
   }
@@ -346,4 +364,12 @@ function hasAny(each: ExpressionBuilder<Tables, "history">, marks: readonly stri
 
 function reportValues({ summary, error }: ActionReport): SqlValue[] {
   return [clipped(summary, actionTextLength), error === undefined ? null : clipped(error, actionTextLength)];
+}
+
+/** Any other entry becomes `null`, because it still hides an inherited link. */
+function onlyLinks(files: PackedFiles | Files): Files {
+  const entries = Object.entries(files as Files);
+  return Object.fromEntries(
+    entries.map(([path, file]) => [path, typeof file?.link === "string" ? { link: file.link } : null]),
+  );
 }

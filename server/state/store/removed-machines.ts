@@ -17,6 +17,8 @@ export type RemovedMachine = Identifiers & {
   change: number;
   wasUp: boolean;
   wasOff?: boolean;
+  /** False if the machine has never started a system. */
+  hasRun?: boolean;
   isDrained: boolean;
   /** True if a rotation has retired `sshPublicKey`, and with it the machine's credentials. */
   isKeyRetired?: boolean;
@@ -57,7 +59,7 @@ export type KeptRecords = Record<string, unknown> & {
 export type Return = { node: NewNode; records: KeptRecords };
 
 /** A node that is being removed. */
-export type Removal = { node: ClusterNode; wasUp: boolean; lastBoot: LastBoot | undefined };
+export type Removal = { node: ClusterNode; wasUp: boolean; hasRun: boolean; lastBoot: LastBoot | undefined };
 
 const secret = `json((select json_object('bootNonce', boot_nonce, 'spentOn', spent_on, 'credentialDigest', credential_digest)
   from node_secrets where node_id = nodes.id))`;
@@ -186,7 +188,12 @@ export class RemovedMachines {
     return [
       await write(
         "removed-machine",
-        ({ node: { name, sshPublicKey, macs, serial, uuid, clientIds, relayPort }, wasUp, lastBoot }) => ({
+        ({
+          node: { name, sshPublicKey, macs, serial, uuid, clientIds, relayPort },
+          wasUp,
+          hasRun,
+          lastBoot,
+        }) => ({
           machine: {
             name,
             sshPublicKey,
@@ -197,6 +204,7 @@ export class RemovedMachines {
             relayPort,
             change,
             wasUp,
+            hasRun,
             wasOff: isOff(lastBoot?.state?.phase),
           },
         }),

@@ -1,8 +1,9 @@
 // A mount or a link with `{name}` or `{ip4}` gives each node a directory of its own. The data stays there when the node gets another name.
 import { AppError } from "../../../base/lib/errors.ts";
 import type { Directory } from "../../model/directory.ts";
+import { lineagesOf } from "../../model/lineage.ts";
 import { namesText } from "../../model/names-text.ts";
-import type { ClusterNode } from "../../model/node.ts";
+import type { ClusterNode, Group } from "../../model/node.ts";
 import { effectiveSettings } from "../../model/settings/effective.ts";
 import { withValuesOf } from "../../model/settings/placeholders.ts";
 import type { EffectiveSettings } from "../../model/settings/settings.ts";
@@ -11,10 +12,12 @@ import type { Notes, Proposed, Rule } from "./rule.ts";
 
 type User = Pick<ClusterNode, "name" | "ip" | "machineId" | "groups" | "settings">;
 
-/** A node gets the directory `place` with its new name or address. `left` is the one that it has now, unless the node is new. */
-type Move = { node: ClusterNode; place: string; left: string | undefined };
+/** A node gets the directory `place` with its new name or address. `left` is the one that it has now, if any. */
+type Move = { node: ClusterNode; isNew: boolean; place: string; left: string | undefined };
 
-type History = Pick<HistoryStore, "formerNodes">;
+type Lineages = Pick<Directory, "lineage">;
+
+type History = Pick<HistoryStore, "formerPlaces">;
 
 const hint = "move the directories on the file server to the new names, and force the change";
 
@@ -65,27 +68,29 @@ function movesOf({ change, stored, proposed }: Proposed): Move[] {
   const added = change.added.flatMap(({ name }) => proposed.byName(name) ?? []);
   return [...moved, ...added.map((after) => ({ before: undefined, after }))].flatMap(({ before, after }) => {
     const present = before === undefined ? [] : placesOf(before, stored);
-    return patternsOf(after, proposed)
-      .map((pattern) => ({
-        node: after,
-        place: withValuesOf(after, pattern),
-        left: before && withValuesOf(before, pattern),
-      }))
-      .filter(({ place, left }) => place !== left && !present.includes(place));
+    return patternsOf(after, proposed).flatMap((pattern) => {
+      const [place, former] = [withValuesOf(after, pattern), before && withValuesOf(before, pattern)];
+      if (place === former || present.includes(place)) return [];
+      const left = present.find((each) => each === former);
+      return { node: after, isNew: before === undefined, place, left };
+    });
   });
 }
 
-function takesOver({ node, left }: Move, owner: User | undefined, review: Proposed): boolean {
+function takesOver({ node, isNew, left }: Move, owner: User | undefined, review: Proposed): boolean {
   if (owner === undefined || owner.machineId === node.machineId || !hasRun(owner, review)) return false;
-  return left !== undefined || review.change.updated.some(({ before }) => before === owner);
+  if (isNew) return review.change.updated.some(({ before }) => before === owner);
+  // A spare without data of its own may replace a removed machine, as a new one may.
+  const hasOwnData = left !== undefined && hasRun(node, review);
+  return hasOwnData || nodesByMachine(review.proposed).has(owner.machineId);
 }
 
 /** A machine that has never run has written nothing. */
 function hasRun({ machineId }: User, { stored, view }: Proposed): boolean {
   const node = nodesByMachine(stored).get(machineId);
-  return node === undefined
-    ? view.removedMachines?.of(machineId) !== undefined
-    : view.hasBeenUp?.(node) === true;
+  if (node !== undefined) return view.hasBeenUp?.(node) === true;
+  const removed = view.removedMachines?.of(machineId);
+  return removed !== undefined && removed.hasRun !== false;
 }
 
 const machineIndexes = new WeakMap<readonly ClusterNode[], Map<string, ClusterNode>>();
@@ -106,14 +111,20 @@ async function lastUsers(
   const wanted = new Set(moves.map(({ place }) => place));
   const users = new Map<string, User>();
   const values = new Set(moves.flatMap(({ node }) => ownValuesOf(node)));
-  const note = (user: User): void => {
+  const note = (user: User, lineages: Lineages): void => {
     if (!ownValuesOf(user).some((value) => values.has(value))) return;
-    for (const place of placesOf(user, stored)) if (wanted.delete(place)) users.set(place, user);
+    for (const place of placesOf(user, lineages)) if (wanted.delete(place)) users.set(place, user);
   };
-  for (const node of stored.nodes()) note(node);
+  for (const node of stored.nodes()) note(node, stored);
   if (wanted.size === 0) return users;
-  for await (const former of history.formerNodes()) {
-    note(former);
+  // A former node had the directories that its groups gave it at that time.
+  const formerGroups = new Map<string, Group | undefined>();
+  for await (const { nodes, groups } of history.formerPlaces()) {
+    for (const [name, group] of groups) formerGroups.set(name, group);
+    const lineage = lineagesOf((name) =>
+      formerGroups.has(name) ? formerGroups.get(name) : stored.group(name),
+    );
+    for (const node of nodes) note(node, { lineage });
     if (wanted.size === 0) break;
   }
   return users;
@@ -124,16 +135,16 @@ function ownValuesOf({ name, ip }: User): string[] {
   return [name, ip.slice(ip.lastIndexOf("."))];
 }
 
-function placesOf(user: User, directory: Directory): string[] {
-  return patternsOf(user, directory).map((pattern) => withValuesOf(user, pattern));
+function placesOf(user: User, lineages: Lineages): string[] {
+  return patternsOf(user, lineages).map((pattern) => withValuesOf(user, pattern));
 }
 
 const patterns = new WeakMap<EffectiveSettings, string[]>();
 
 /** Returns a node's own directories as they are written, with their placeholders. */
-function patternsOf({ groups, settings }: User, directory: Directory): string[] {
+function patternsOf({ groups, settings }: User, lineages: Lineages): string[] {
   // Without an address, the placeholders are not filled in.
-  const written = effectiveSettings({ groups, ...(settings && { settings }) }, directory);
+  const written = effectiveSettings({ groups, ...(settings && { settings }) }, lineages);
   return patterns.getOrInsertComputed(written, ({ mounts = {}, files = {} }) => {
     const sources = Object.values(mounts).map(({ source = "", options = [] }) =>
       // An option such as CIFS's prefixpath selects a directory too. One with an address selects only a NIC.

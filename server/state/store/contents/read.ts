@@ -38,6 +38,17 @@ export async function unpackOwners(
   for (const { settings, digest } of packed) settings.files = lists.get(digest) as Files;
 }
 
+/** Returns an owner's list of files without reading their long contents. @throws AppError if the list is missing or damaged */
+export async function packedFilesOf(
+  database: ContentSource,
+  { name, settings }: { name: string; settings?: PackedSettings },
+): Promise<PackedFiles | Files> {
+  const files = settings?.files ?? {};
+  if (typeof files !== "string") return files;
+  const subjects = new Map([[files, `the list of the files of ${name}`]]);
+  return (await readContents<PackedFiles>(database, subjects)).get(files) ?? {};
+}
+
 /** Replaces the digests in these lists with the contents, in place. @throws AppError if one is missing or damaged */
 export async function unpackLists(database: ContentSource, lists: readonly PackedFiles[]): Promise<Files[]> {
   const packed: { file: NonNullable<PackedFiles[string]>; digest: string }[] = [];

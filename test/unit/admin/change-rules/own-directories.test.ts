@@ -57,3 +57,36 @@ test("machines that have never run may shift, and a new machine may replace a re
   await run("remove-node", "n2", "--force");
   assert.deepEqual(await warnings("add-node", "n2", "--mac", "52:54:00:00:00:09", "--group", "compute"), []);
 });
+
+test("a name is free if its machine has never run, or had no such directory under it", async (t) => {
+  const fresh = await rack(t, byName, false);
+  healthScene(fresh.core).report("n1");
+  await fresh.run("remove-node", "n2");
+  await fresh.run("set-node", "n1", "--rename", "n2");
+  const { run } = await rack(t, "variables.rack=1");
+  await run("set-node", "n2", "--rename", "login");
+  await run("set-group", "compute", "--setting", byName);
+  await run("set-node", "n1", "--rename", "n2");
+});
+
+test("a spare without data of its own may replace a removed machine, but not one that stays", async (t) => {
+  const { run, refuse, warnings, core } = await rack(t, byName);
+  await run("add-node", "spare", "--mac", "52:54:00:00:00:09");
+  healthScene(core).report("spare");
+  const swap = ["set-node", "spare", "--rename", "n2", "--group", "compute"];
+  await run("set-node", "n2", "--rename", "n3");
+  assert.match(await refuse(...swap), /directory of another one/);
+  await run("remove-node", "n3", "--force");
+  assert.doesNotMatch((await warnings(...swap)).join(), /directory/);
+});
+
+test("a directory stays taken after its group was renamed, and also if it comes from a node's own link", async (t) => {
+  const mounted = await rack(t, byName);
+  await mounted.run("set-node", "n2", "--rename", "n3");
+  await mounted.run("rename-group", "compute", "batch");
+  assert.match(await mounted.refuse("set-node", "n1", "--rename", "n2"), /nas:\/state\/n2 of the former n2/);
+  const linked = await rack(t, "variables.rack=1");
+  await linked.run("set-node", "n[1-2]", "--setting", "files./var/lib/app.link=/shared/app/{name}");
+  await linked.run("set-node", "n2", "--rename", "n3");
+  assert.match(await linked.refuse("set-node", "n1", "--rename", "n2"), /\/shared\/app\/n2 of the former n2/);
+});
