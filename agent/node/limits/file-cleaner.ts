@@ -13,6 +13,8 @@ export type FileCleanerDeps = {
   userName: (uid: number) => string;
   /** Reads a monotonic clock. */
   nowMs: () => number;
+  /** Reads the system clock, by which the kernel dates the changes of files. */
+  systemMs: () => number;
   removed: (message: string) => void;
 };
 
@@ -22,19 +24,21 @@ const firstUser = 1000;
 /** A store is full from this share on. */
 const fullShare = 0.9;
 
-/** Removing a smaller share would not help. */
-const leastShare = 0.01;
+/** A user with more than this share holds more than all others together, so the removal also ends the shortage. */
+const majorShare = 0.5;
 
 /** Looking through many files takes CPU time from jobs, so it may take at most this part of the time. */
 const searchShare = 0.25;
 
-/** Removes what absent users have left in a full store, largest first, until the store has space again. */
+/** Removes the files of the user who has filled a store, once that user is absent. If no single user has filled it, the store stays full. */
 export class FileCleaner {
   readonly #deps: FileCleanerDeps;
   /** When each user was last seen with a process, or first seen with files in the full store. */
   readonly #seenAtMs = new Map<number, number>();
   #holdings: readonly Holding[] = [];
   #search = { usedShare: 0, startMs: -Infinity, tookMs: 0 };
+  /** When the store last had space, by the system clock. No change is later than the initial value, which stands for an unknown time. */
+  #hadSpaceAtMs = Infinity;
 
   constructor(deps: FileCleanerDeps) {
     this.#deps = deps;
@@ -42,9 +46,10 @@ export class FileCleaner {
 
   /** It is called every few seconds, and reads only one counter while the store has space. */
   async check(): Promise<void> {
-    const { store, nowMs, presentUsers, isInUse } = this.#deps;
-    const usedShare = store.usedShare();
+    const { store, nowMs, systemMs, presentUsers, isInUse } = this.#deps;
+    const [checkedAtMs, usedShare] = [systemMs(), store.usedShare()];
     if (usedShare < fullShare) {
+      this.#hadSpaceAtMs = checkedAtMs;
       this.#seenAtMs.clear();
       this.#search.usedShare = 0;
       return;
@@ -57,14 +62,13 @@ export class FileCleaner {
 
     // The list may be old, and a user may have returned during the search.
     await this.#findHoldings();
-    const due = this.#holdings.filter((each) => this.#isDue(each));
-    for (const holding of due.toSorted((left, right) => right.share - left.share)) {
-      try {
-        if (!(await isInUse(holding.uid)) && store.usedShare() >= fullShare) await this.#remove(holding);
-      } finally {
-        // Files that have stayed are tried again only after another wait.
-        this.#seenAtMs.set(holding.uid, nowMs());
-      }
+    const due = this.#holdings.find((each) => this.#isDue(each));
+    if (due === undefined) return;
+    try {
+      if (!(await isInUse(due.uid)) && store.usedShare() >= fullShare) await this.#remove(due);
+    } finally {
+      // Files that have stayed are tried again only after another wait.
+      this.#seenAtMs.set(due.uid, nowMs());
     }
   }
 
@@ -78,10 +82,16 @@ export class FileCleaner {
     for (const uid of holders) if (!this.#seenAtMs.has(uid)) this.#seenAtMs.set(uid, nowMs());
   }
 
-  #isDue({ uid, share }: Holding): boolean {
+  #isDue(holding: Holding): boolean {
     const { keepSeconds, nowMs, lastJobMs } = this.#deps;
+    const { uid } = holding;
     const absentMs = nowMs() - Math.max(this.#seenAtMs.get(uid) ?? Infinity, lastJobMs(uid) ?? -Infinity);
-    return share >= leastShare && absentMs >= keepSeconds * 1000;
+    return this.#hasFilled(holding) && absentMs >= keepSeconds * 1000;
+  }
+
+  /** A large result that was complete while the store still had space has not filled it; another user's writes have. */
+  #hasFilled({ share, changedAtMs }: Holding): boolean {
+    return share >= fullShare || (share > majorShare && changedAtMs >= this.#hadSpaceAtMs);
   }
 
   async #remove({ uid, bytes, share, remove }: Holding): Promise<void> {

@@ -29,7 +29,7 @@ export async function applyLimitsWithoutSystemd(root: string): Promise<void> {
     await runProgram([limitsScript, "no-systemd"]);
 }
 
-/** Removes the files that absent users have left in RAM, until the signal aborts. */
+/** Removes the files with which an absent user has filled a store in RAM, until the signal aborts. */
 export async function watchRamFiles(
   root: string,
   { removed, say, jobStartsMs }: RamFilesDeps,
@@ -51,6 +51,7 @@ export async function watchRamFiles(
         isInUse: (uid) => isInUse(uid, "/", runQuery),
         userName: (uid) => names.name(uid),
         nowMs: () => performance.now(),
+        systemMs: () => Date.now(),
         removed,
       }),
   );

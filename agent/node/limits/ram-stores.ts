@@ -5,8 +5,16 @@ import { orUndefined } from "../../../common/errors.ts";
 import { sum } from "../../../common/sum.ts";
 import { runProgram } from "../../lib/run-program.ts";
 
-/** What one user keeps in a store. `share` is the part of its space or inodes, from 0 to 1. */
-export type Holding = { uid: number; bytes: number; share: number; remove: () => Promise<unknown> };
+/** What one user keeps in a store. */
+export type Holding = {
+  uid: number;
+  bytes: number;
+  /** The user's part of the store's space or inodes, whichever are scarcer, from 0 to 1. */
+  share: number;
+  /** The time of the latest change, by the system clock. */
+  changedAtMs: number;
+  remove: () => Promise<unknown>;
+};
 
 /** A place where users leave data in RAM that outlives their processes. */
 export type RamStore = {
@@ -22,7 +30,7 @@ const tmpfsMagic = 0x0102_1994;
 type Tree = { uid: number; path: Buffer };
 
 /** `trees` are the largest files and directories that contain nothing of another user. */
-type Owned = { bytes: number; inodes: number; trees: Tree[]; hasMount: boolean };
+type Owned = { bytes: number; inodes: number; changedAtMs: number; trees: Tree[]; hasMount: boolean };
 
 /** A path may have 4096 bytes. Beyond this length, the walk continues from a file descriptor, and it holds a limited number of those. */
 const deepPath = { bytes: 3800, descriptors: 64 };
@@ -45,10 +53,12 @@ export function tmpfsStore(directory: string): RamStore {
       const now = usage();
       if (now === undefined) return [];
       const owners = [...(await ownersIn(directory))].filter(([, { hasMount }]) => !hasMount);
+      const lacksInodes = now.ffree / now.files < now.bfree / now.blocks;
       return owners.map(([uid, owned]) => ({
         uid,
         bytes: owned.bytes,
-        share: Math.max(owned.bytes / (now.blocks * now.bsize), owned.inodes / now.files),
+        share: lacksInodes ? owned.inodes / now.files : owned.bytes / (now.blocks * now.bsize),
+        changedAtMs: owned.changedAtMs,
         remove: () => removeOwned(directory, uid, owned),
       }));
     },
@@ -62,7 +72,7 @@ export function tmpfsStore(directory: string): RamStore {
 async function ownersIn(directory: string): Promise<Map<number, Owned>> {
   const owners = new Map<number, Owned>();
   const ownedBy = (uid: number): Owned => {
-    const owned = owners.get(uid) ?? { bytes: 0, inodes: 0, trees: [], hasMount: false };
+    const owned = owners.get(uid) ?? { bytes: 0, inodes: 0, changedAtMs: 0, trees: [], hasMount: false };
     owners.set(uid, owned);
     return owned;
   };
@@ -85,6 +95,8 @@ async function ownersIn(directory: string): Promise<Map<number, Owned>> {
       const [owned, isDirectory] = [ownedBy(uid), stats.isDirectory()];
       owned.bytes += (stats.blocks * 512) / (isDirectory ? 1 : stats.nlink);
       owned.inodes += 1;
+      // Unlike the time of modification, this one cannot be set, as tar and `cp -p` do.
+      owned.changedAtMs = Math.max(owned.changedAtMs, stats.ctimeMs);
       const isTree = !isDirectory || (await visit(path, uid, (stats.mode & 0o022) !== 0, held));
       // A path that begins with a descriptor is invalid after the walk.
       if (isTree && uid !== 0 && held === 0) trees.push({ uid, path });
@@ -132,6 +144,9 @@ const ipcKinds = {
   },
 };
 
+/** These columns have the whole seconds at which an object was created, detached, operated on or sent to. */
+const ipcTimes = ["ctime", "dtime", "otime", "stime"];
+
 /**
  * Returns the stores for System V objects, which MPI libraries leave behind when they are killed. Their number is limited as well as
  * their memory. `read` returns a file below /proc.
@@ -144,23 +159,30 @@ export function ipcStores(read: (path: string) => string, capacityBytes: number)
         .map((words) => (column: string) => Number(words[header.indexOf(column)] ?? 0))
         .filter((row) => row("nattch") === 0);
     };
-    const shareOf = (rows: readonly Row[]): number => {
-      const mostObjects = Number(wordsOf(read(`sys/kernel/${limit}`)).at(-1)) || Infinity;
-      return Math.max(sum(rows.map(bytes)) / capacityBytes, rows.length / mostObjects);
-    };
+    const ofMemory = (rows: readonly Row[]): number => sum(rows.map(bytes)) / capacityBytes;
+    const ofObjects = (rows: readonly Row[]): number =>
+      rows.length / (Number(wordsOf(read(`sys/kernel/${limit}`)).at(-1)) || Infinity);
+    const shareOf = (rows: readonly Row[], all: readonly Row[]): number =>
+      ofObjects(all) > ofMemory(all) ? ofObjects(rows) : ofMemory(rows);
     return {
       name: `System V ${name}`,
-      usedShare: () => shareOf(unattached()),
-      holdings: async () =>
-        [...Map.groupBy(unattached(), (row) => row("cuid"))].map(([uid, rows]) => ({
+      usedShare: () => {
+        const all = unattached();
+        return shareOf(all, all);
+      },
+      holdings: async () => {
+        const all = unattached();
+        return [...Map.groupBy(all, (row) => row("cuid"))].map(([uid, rows]) => ({
           uid,
           bytes: sum(rows.map(bytes)),
-          share: shareOf(rows),
+          share: shareOf(rows, all),
+          changedAtMs: 1000 * (1 + rows.reduce((latest, row) => Math.max(latest, ...ipcTimes.map(row)), 0)),
           remove: () => {
             const ids = rows.map((row) => row(table === "msg" ? "msqid" : `${table}id`));
             return runProgram(["xargs", "ipcrm"], { input: ids.map((id) => `${flag}${id}`).join("\n") });
           },
-        })),
+        }));
+      },
     };
   });
 }

@@ -29,7 +29,7 @@ export const limitSettings = thing({
   shm: optional(amount, "The size of `/dev/shm`. Default: `55%`."),
   removeFiles: optional(
     flag,
-    "Removes the large files of a user who has no process and no job on the node from one of these three file systems, while it is 90% full. Default: `true`.",
+    "Removes the files with which one user has filled one of these three file systems to 90%, once that user has no process and no job on the node. Default: `true`.",
   ),
   keepFilesSeconds: optional(
     seconds(10, 31_536_000),

@@ -6,6 +6,7 @@ import { ipcStores } from "../../../../../agent/node/limits/ram-stores.ts";
 /** A store of 100 MiB, in which each user holds the given MiB. */
 function scene(held: Record<number, number>, { isRemovable = true, searchMs = 0, keepSeconds = 30 } = {}) {
   const sizes = new Map(Object.entries(held).map(([uid, size]) => [Number(uid), size]));
+  const changesMs = new Map<number, number>();
   const present = new Set<number>();
   const jobs = { startsMs: new Map<number, number>(), users: new Set<number>(), error: "", queries: 0 };
   const messages: string[] = [];
@@ -22,6 +23,7 @@ function scene(held: Record<number, number>, { isRemovable = true, searchMs = 0,
           uid,
           bytes: size * 2 ** 20,
           share: size / 100,
+          changedAtMs: changesMs.get(uid) ?? -1,
           remove: async () => {
             counts.removals += 1;
             if (isRemovable) sizes.delete(uid);
@@ -39,6 +41,7 @@ function scene(held: Record<number, number>, { isRemovable = true, searchMs = 0,
     },
     userName: (uid) => `u${uid}`,
     nowMs: () => nowMs,
+    systemMs: () => nowMs,
     removed: (message) => void messages.push(message),
   });
   const pass = async (seconds: number): Promise<number[]> => {
@@ -46,7 +49,11 @@ function scene(held: Record<number, number>, { isRemovable = true, searchMs = 0,
       await cleaner.check().catch((error: unknown) => messages.push(String(error)));
     return [...sizes.keys()];
   };
-  return { sizes, present, jobs, messages, counts, pass };
+  const write = (uid: number, size: number): void => {
+    sizes.set(uid, size);
+    changesMs.set(uid, nowMs - 1);
+  };
+  return { sizes, write, present, jobs, messages, counts, pass };
 }
 
 it("neither searches nor removes while the store has space", async () => {
@@ -55,16 +62,44 @@ it("neither searches nor removes while the store has space", async () => {
   assert.equal(counts.searches, 0);
 });
 
-it("removes the files of absent users from a full store, except small ones and those of services", async () => {
+it("removes only the files of the user who has filled the store, once that user is absent", async () => {
   const { present, messages, pass } = scene({ 100: 2, 1000: 90, 1001: 5, 1002: 0.5 });
   present.add(1000);
-  assert.deepEqual(await pass(30), [100, 1000, 1001, 1002]);
-  assert.deepEqual(await pass(5), [100, 1000, 1002]);
-  assert.deepEqual(messages, ["/tmp was full; removed 5.0 MiB that user u1001 had left there"]);
+  assert.deepEqual(await pass(3600), [100, 1000, 1001, 1002]);
+  present.clear();
+  assert.deepEqual(await pass(25), [100, 1000, 1001, 1002]);
+  assert.deepEqual(await pass(5), [100, 1001, 1002]);
+  assert.deepEqual(messages, ["/tmp was full; removed 90.0 MiB that user u1000 had left there"]);
 });
 
-it("removes the largest files first, and no more than it must", async () => {
-  assert.deepEqual(await scene({ 1000: 15, 1001: 80, 1002: 5 }).pass(3600), [1000, 1002]);
+it("removes the files of a user who has filled the larger part of the store", async () => {
+  const { write, pass } = scene({ 1000: 15, 1002: 25 });
+  await pass(60);
+  write(1001, 60);
+  assert.deepEqual(await pass(3600), [1000, 1002]);
+});
+
+it("keeps a large result that was complete before another user filled the rest", async () => {
+  const { write, pass } = scene({});
+  await pass(60);
+  write(1000, 80);
+  await pass(60);
+  write(1001, 20);
+  assert.deepEqual(await pass(3600), [1000, 1001]);
+});
+
+it("keeps all files if several users or a service have filled the store", async () => {
+  for (const held of [{ 1000: 50, 1001: 45 }, { 100: 90, 1000: 10 }]) {
+    const { write, counts, pass } = scene({});
+    await pass(60);
+    for (const [uid, size] of Object.entries(held)) write(Number(uid), size);
+    await pass(3600);
+    assert.equal(counts.removals, 0);
+  }
+});
+
+it("blames no user with less than all of a store that was full when the agent started", async () => {
+  assert.deepEqual(await scene({ 1000: 80, 1001: 20 }).pass(3600), [1000, 1001]);
 });
 
 it("waits for the configured time, and again when the user returns", async () => {
@@ -80,9 +115,9 @@ it("waits for the configured time, and again when the user returns", async () =>
 it("keeps the files of a user who has a job but no process, even in a full file system", async () => {
   const { jobs, pass } = scene({ 1000: 90, 1001: 5 });
   jobs.users.add(1000);
-  assert.deepEqual(await pass(3600), [1000]);
+  assert.deepEqual(await pass(3600), [1000, 1001]);
   jobs.users.clear();
-  assert.deepEqual(await pass(35), []);
+  assert.deepEqual(await pass(35), [1001]);
 });
 
 it("removes nothing while the jobs are unknown, and repeats the query only after another wait", async () => {
@@ -126,7 +161,7 @@ it("counts only the System V segments that no process has attached", async () =>
   const [store = assert.fail()] = ipcStores((path) => (path === "sysvipc/shm" ? table : ""), 8_192_000);
   assert.equal(store.usedShare(), 0.5);
   assert.deepEqual(
-    (await store.holdings()).map(({ uid, bytes }) => [uid, bytes]),
-    [[1000, 4_096_000]],
+    (await store.holdings()).map(({ uid, bytes, changedAtMs }) => [uid, bytes, changedAtMs]),
+    [[1000, 4_096_000, 3000]],
   );
 });
