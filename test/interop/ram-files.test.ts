@@ -43,6 +43,21 @@ test("a user's files are removed whatever their names and modes are, and no link
   assert.equal(statSync(join(parent, "kept/file")).mode & 0o777, 0o400);
 });
 
+test("a user's share is that of the scarcer resource, and old dates do not hide a change", async (t) => {
+  const { as, store } = scene(t);
+  const startMs = Date.now() - 1000;
+  as(2001, "touch $(seq 60)");
+  as(2002, "head -c 4M /dev/zero >large; touch -d 2001-01-01 large");
+  const holdings = (await store.holdings()).toSorted((left, right) => left.uid - right.uid);
+  assert.deepEqual(
+    holdings.map(({ share, changedAtMs }) => [share, changedAtMs > startMs]),
+    [
+      [0, true],
+      [1, true],
+    ],
+  );
+});
+
 test("empty files count by their inodes", async (t) => {
   const { as, store } = scene(t);
   as(2001, "touch $(seq 95)");

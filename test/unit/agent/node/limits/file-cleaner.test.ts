@@ -89,7 +89,10 @@ it("keeps a large result that was complete before another user filled the rest",
 });
 
 it("keeps all files if several users or a service have filled the store", async () => {
-  for (const held of [{ 1000: 50, 1001: 45 }, { 100: 90, 1000: 10 }]) {
+  for (const held of [
+    { 1000: 50, 1001: 45 },
+    { 100: 90, 1000: 10 },
+  ]) {
     const { write, counts, pass } = scene({});
     await pass(60);
     for (const [uid, size] of Object.entries(held)) write(Number(uid), size);
