@@ -116,6 +116,13 @@ test("exec limits the time and the output of each node", async () => {
   assert.equal(exitCode, 1);
 });
 
+test("exec fails if it cuts an output, although the command has succeeded", async () => {
+  const statusOf = async (...words: string[]) => (await exec(...words)).exitCode;
+  assert.equal(await statusOf("n1", "yes | head -c 1048576"), 0);
+  assert.equal(await statusOf("n1", "yes | head -c 1048577"), 1);
+  assert.equal(await statusOf("--json", "n1", "yes | head -c 1048577 >&2"), 1);
+});
+
 /** Runs a shell script on the head, in which "$@" is `provision exec` with the key. */
 const shell = (script: string) =>
   rack.exec(rack.head, ["sh", "-c", script, "sh", ...execLine("-i", key)], { reject: false, cwd: directory });

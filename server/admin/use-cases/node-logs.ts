@@ -1,4 +1,5 @@
 import { AppError } from "../../base/lib/errors.ts";
+import { exceedsLimit } from "../../base/lib/limits.ts";
 import { type JournalEntry, priorityNames } from "../../state/model/node-log.ts";
 import type { LogFilter, LogQuery } from "../../state/model/requests.ts";
 import type { LogEntryResponse } from "../../state/model/responses/logs.ts";
@@ -27,7 +28,7 @@ export class NodeLogUseCases {
 
   /**
    * Returns the last matching entries of the nodes, oldest first.
-   * @throws AppError if the range is invalid, or if node logs are off and there are no matching entries
+   * @throws AppError if the range is invalid, if the entries do not fit into a response, or if node logs are off and there are no matching entries
    */
   async recent(query: LogQuery): Promise<LogEntryResponse[]> {
     let newest: Found[] = [];
@@ -37,6 +38,7 @@ export class NodeLogUseCases {
       if (found.length > 0) newest = limited([...newest, ...found], query.limit);
     }
     if (newest.length === 0) this.#requireEnabled();
+    requireFit(newest);
     return newest.map(({ entry }) => entry).toReversed();
   }
 
@@ -97,11 +99,22 @@ function patternsOf({ unit, priority = "debug" }: LogFilter): RegExp[] {
   ].map((source) => new RegExp(source));
 }
 
-/** Returns the newest entries that fit into a response, newest first. */
+/** Returns the newest entries, newest first. Of those that do not fit into a response, it keeps one for `requireFit`. */
 function limited(found: readonly Found[], limit: number): Found[] {
+  const sorted = found.toSorted((a, b) => b.orderMs - a.orderMs);
+  return sorted.slice(0, Math.min(limit, countFitting(sorted) + 1));
+}
+
+function countFitting(newest: readonly Found[]): number {
   let characters = 0;
-  return found
-    .toSorted((a, b) => b.orderMs - a.orderMs)
-    .slice(0, limit)
-    .filter(({ entry }) => (characters += entry.message.length) <= maxResponseCharacters);
+  return newest.filter(({ entry }) => (characters += entry.message.length) <= maxResponseCharacters).length;
+}
+
+/** @throws AppError if the entries do not fit into a response, because a shorter list would pass for a complete one */
+function requireFit(newest: readonly Found[]): void {
+  const fitting = countFitting(newest);
+  if (fitting === newest.length) return;
+  throw new AppError("invalid", `the text of these entries ${exceedsLimit(maxResponseCharacters, "bytes")}`, {
+    hint: `request at most ${fitting} entries, or select fewer nodes, one boot or one unit`,
+  });
 }

@@ -176,6 +176,24 @@ describe("provision rollback and history", () => {
     assert.equal((await provision(["rollback", "x", "--config", head.config])).status, 2);
   });
 
+  it("history lists as many actions as requested, also beyond one page", async (t) => {
+    const head = await fakeHead(t, {
+      "GET /api/v1/history": { items: [] },
+      "GET /api/v1/history/actions": {
+        items: Array.from({ length: 1000 }, (_, sequence) => ({
+          sequence,
+          atMs: 0,
+          user: "ada",
+          command: "drain",
+          summary: "drain n1",
+        })),
+        nextBefore: 1,
+      },
+    });
+    const { stdout } = await provision(["history", "--limit", "2000", "--json", "--config", head.config]);
+    assert.equal(JSON.parse(stdout).actions.length, 2000);
+  });
+
   it("history lists changes, or shows one", async (t) => {
     const change = {
       number: 2,

@@ -48,11 +48,7 @@ export function addHistory(program: Command, context: CliContext): void {
     const found = await run.head(async (head) => {
       const changes = await head.newest("GET /api/v1/history", limit, { node });
       if (number === undefined) {
-        const { items } = await head.call("GET /api/v1/history/actions", {
-          limit: Math.min(limit, 1000),
-          node,
-        });
-        return { changes, actions: items };
+        return { changes, actions: await head.newest("GET /api/v1/history/actions", limit, { node }) };
       }
       const wanted = changes.filter((change) => String(change.number) === number);
       return { changes: wanted, files: wanted.length === 0 ? undefined : await filesOf(head, number) };

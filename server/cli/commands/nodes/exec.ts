@@ -35,8 +35,8 @@ Ctrl-C and --timeout close the connections and print the output so far. A comman
     ["provision exec all 'cat >/etc/motd' <motd", "send a file to every node"],
   ],
   exitStatus: [
-    "0  the command exited with 0 on every node",
-    "1  it failed on at least one node, or a node could not be reached",
+    "0  the command exited with 0 on every node, and the output is complete",
+    "1  it failed on at least one node, a node could not be reached, or an output was cut at its limit",
     "2  usage error or invalid value; nothing was run",
   ],
 };
@@ -82,7 +82,7 @@ export function addExec(program: Command, context: CliContext): void {
         `provision: note: read ${formatBytes(consumedBytes)} of piped input for the nodes; --no-stdin leaves it unread`,
       );
     context.interrupt().throwIfAborted();
-    return results.some(({ error }) => error !== undefined) ? 1 : 0;
+    return results.some((result) => result.error !== undefined || isCut(result)) ? 1 : 0;
   });
 }
 
@@ -176,6 +176,7 @@ function print({ terminal }: Run, results: readonly ExecResult[], nodes: readonl
   if (cut.length > 0) {
     const limit = `${exceedsLimit(limits.execNodeOutputBytes, "bytes")}, or that of all nodes ${exceedsLimit(limits.execOutputBytes, "bytes")}`;
     terminal.err(`provision: ${namesOf(cut)}: the output is incomplete, because it ${limit}`);
+    terminal.err("try: redirect the output to a file in /shared, or use ssh");
   }
   for (const [error, same] of Map.groupBy(results, (result) => result.error))
     if (error !== undefined) terminal.err(`provision: ${namesOf(same)}: ${error}`);

@@ -15,8 +15,8 @@ function entry(atMs: number, message: string, change: Partial<ReceivedEntry> = {
   return { atMs, priority: 6, identifier: "test", message, cursor: `i=${atMs}`, ...change };
 }
 
-async function setUp(t: TestContext) {
-  const head = await serveHead(t, "networkServices: { logs: true, logMebibytes: 1 }");
+async function setUp(t: TestContext, mebibytes = 1) {
+  const head = await serveHead(t, `networkServices: { logs: true, logMebibytes: ${mebibytes} }`);
   await head.run("add-node", "n[1-2]", "--mac", "52:54:00:00:00:01+");
   const { journals, directory } = head.core;
   const writerOf = (name: string, boot: string) => {
@@ -204,4 +204,13 @@ test("a filter finds what a test of each entry finds, across boots, long lines a
           flags.join(" "),
         );
       }
+});
+
+test("logs fails if the requested entries do not fit into a response, instead of printing fewer", async (t) => {
+  const { run, send, messages } = await setUp(t, 1024);
+  await run("add-node", "n[3-9]", "--mac", "52:54:00:00:00:03+");
+  const entries = Array.from({ length: 950 }, (_, at) => entry(at + 1, "x".repeat(8192)));
+  for (let number = 1; number <= 9; number += 1) await send(`n${number}`, firstBoot, entries);
+  await assert.rejects(messages("all", "--limit", "10000"), /limit of 64 MiB/);
+  assert.equal((await messages("all", "--limit", "2")).length, 2);
 });
