@@ -155,6 +155,22 @@ test("init turns on the services that cannot clash", async () => {
   await until("DNS has recovered", async () => (await part("dns"))?.state === "running");
 });
 
+test("init --pool refuses a network that has a DHCP server, unless the head is to be a second one", async () => {
+  const other = rack.client("other");
+  const leases = `--dhcp-leasefile=${join(directory, "other.leases")}`;
+  const server = startDnsmasq(other, "--no-ping", "--dhcp-range=198.51.100.10,198.51.100.20", leases);
+  await listens(other, 53);
+  const words = [provisionCommand, "init", "--interface", "other", "--dry-run"];
+  const init = (...flags: string[]) => rack.exec(rack.head, [...words, ...flags], { reject: false });
+  const pool = ["--pool", "198.51.100.200-198.51.100.250"];
+  const refused = await init(...pool);
+  assert.match(refused.stderr, /another DHCP server \(198\.51\.100\.2\)[^]*--proxy[^]*--second-dhcp-server/);
+  assert.equal(refused.exitCode, 2);
+  assert.match((await init(...pool, "--second-dhcp-server")).stdout, /^authoritative: false$/m);
+  assert.match((await init("--second-dhcp-server")).stderr, /--pool: required with --second-dhcp-server/);
+  server.kill();
+});
+
 test("dig and glibc find a node as soon as it is added, both ways", async () => {
   assert.match(
     await dig("n007.cluster.lan"),

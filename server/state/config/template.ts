@@ -13,7 +13,7 @@ const plainKeys = [
   ...(["networkServices", "unknownMachines", "image", "imageStore", "stateDirectory", "socket"] as const),
   ...(["sharedDirectory", "slurmDirectory", "exports", "loader", "loaderDirectory"] as const),
   ...(["raspberryPiDirectory", "authorizedKeys", "kernelArguments", "templates"] as const),
-  ...(["timezone", "locale"] as const),
+  ...(["timezone", "locale", "authoritative"] as const),
   ...(["management", "switches", "smallInitrds", "nicNumbering", "testCluster"] as const),
 ];
 

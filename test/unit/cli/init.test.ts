@@ -140,7 +140,8 @@ describe("provision init", { concurrency: 2 }, () => {
     const told = ["--interface", own, ...pool, "--dns", "10.0.0.2,10.0.0.3", "--http-port", "8081"];
     const words = ["init", ...told, ...flags];
     const { status, stdout, stderr } = await provision(words);
-    assert.equal(stderr, "");
+    // Only root can probe for other DHCP servers.
+    assert.equal(stderr.replace(/^provision: warning: cannot probe .*/, "").trim(), "");
     assert.equal(status, 0);
     assert.match(stdout, /are ready\.\nNext:\n {2}provision build-image debian-13 /);
     const config = loadConfig(file);
@@ -217,7 +218,9 @@ describe("provision init", { concurrency: 2 }, () => {
     );
     assert.equal(status, 2);
     assert.ok(!existsSync(file));
-    assert.equal((await spawnProvision([...words, ...pool], { confined: true })).status, 0);
+    const withPool = await spawnProvision([...words, ...pool], { confined: true });
+    assert.match(withPool.stderr, /warning: cannot probe .* provision doctor --probe$/m);
+    assert.equal(withPool.status, 0);
   });
 
   it("tells every wrong value by its flag, and writes nothing", async (context) => {

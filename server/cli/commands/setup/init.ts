@@ -1,6 +1,6 @@
 import { chmodSync, existsSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { type Command, InvalidArgumentError } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { foreignFilesForNewState, foreignFilesForSocket } from "../../../state/store/head-areas.ts";
 import { refuseForeignFiles } from "../../../base/os/ownership.ts";
 import { leaseFile } from "../../../state/store/state-files.ts";
@@ -15,7 +15,7 @@ import { loaderImage } from "../../../state/model/arch.ts";
 import { replaceFile } from "../../../base/os/files.ts";
 import { ask } from "../../prompt.ts";
 import { act, collect, collectList, type CommandText, define, wholeNumber } from "../../define.ts";
-import { dhcpServersOn } from "./dhcp-servers.ts";
+import { besideOtherServers, type DhcpFlags } from "./init-dhcp.ts";
 import { importPackagedImage } from "./init-image.ts";
 import { chooseServers, type ServerChoice } from "./init-servers.ts";
 import { flagOfKey, type InitFlags, valuesOf } from "./init-values.ts";
@@ -30,7 +30,7 @@ const text: CommandText = {
 
 The head serves exactly one network interface. With --interface, the address, subnet and pool default to values derived from that interface. Without it, init proposes an interface that has a private address and asks for confirmation. If there are several candidates, or no terminal, it only prints the commands that you could run.
 
-Unless you give --pool or --proxy, init first probes the network for another DHCP server. If it finds one, choose --proxy (the other server assigns addresses and the head supplies only boot information) or --pool (the head assigns addresses anyway). One of the two is also required if init cannot probe, for example without root privileges or a link.
+init first probes the network for another DHCP server. If it finds one, stop that server, or choose --proxy (the other server assigns addresses and the head supplies only boot information) or --second-dhcp-server (both assign addresses). If init cannot probe, for example without root privileges or a link, it requires --pool or --proxy.
 
 init turns on the head's DNS server, NAT, NTP server and collection of node logs, and prints the reason for each that it leaves off: its port is in use, its package is missing, or the network already has one (--dns, --router, --proxy).
 
@@ -60,7 +60,7 @@ If the package provision-node-image is installed, init also imports its debian-1
   ],
 };
 
-type Options = InitFlags & { force?: boolean; without?: readonly string[] };
+type Options = InitFlags & DhcpFlags & { force?: boolean; without?: readonly string[] };
 
 export function addInit(program: Command, context: CliContext): void {
   const command = define(program, "init", text);
@@ -81,7 +81,7 @@ export function addInit(program: Command, context: CliContext): void {
       networkServices: {},
     };
     check(renderConfigFile(values), file); // before anybody is asked by an interface that may not be up
-    const settled = await besideOthers(run, values);
+    const settled = await besideOtherServers(run, values);
     const { without = [] } = run.options;
     const services = await chooseServers(
       check(renderConfigFile(settled), file),
@@ -117,6 +117,12 @@ function addFlags(command: Command): void {
       "DHCP pool for machines that are not in the inventory (default: .200 to .250 in a /24, scaled for other sizes)",
     )
     .option("--proxy", "proxyDHCP mode: another DHCP server assigns the addresses")
+    .addOption(
+      new Option(
+        "--second-dhcp-server",
+        "assign addresses although another DHCP server does, and reject none of its clients; needs a --pool outside its range",
+      ).conflicts("proxy"),
+    )
     .option("--domain <name>", "DNS domain of the nodes (default: cluster.lan)")
     .option("--router <ip>", "default gateway of the nodes (default: the head, with NAT)")
     .option(
@@ -207,35 +213,6 @@ async function settle(run: Run<Options>): Promise<ConfigValues> {
   if (named.length === 1) return valuesOf(options, named[0]);
   if (name === undefined) return valuesOf(options, await choose(run, found));
   return valuesOf(options, address === undefined ? found[0] : undefined);
-}
-
-/**
- * Two servers that give out addresses on one network harm everybody on it: where another one answers, an administrator
- * has to say which of them does.
- */
-async function besideOthers(run: Run<Options>, values: ConfigValues): Promise<ConfigValues> {
-  const { pool, proxy } = run.options;
-  if (proxy === true || pool !== undefined) return values;
-  const search = await dhcpServersOn(values.interface);
-  if ("problem" in search) {
-    const found = `cannot probe for other DHCP servers on ${values.interface}: ${search.problem.message}`;
-    throw usageError(
-      "--pool",
-      `required unless --proxy is given: ${found}`,
-      `--pool ${values.pool} if this network has no other DHCP server`,
-    );
-  }
-  const { servers } = search;
-  if (servers.length === 0) return values;
-  const found = `another DHCP server (${servers.join(", ")}) already assigns addresses on ${values.interface}`;
-  if (run.terminal.interactive) {
-    const isYes = await ask(
-      `Warning: ${found}.\nRun alongside it and supply only boot information (proxyDHCP)? [y/N] `,
-    );
-    const { pool: _, ...others } = values;
-    if (isYes) return { ...others, dhcpMode: "proxy" };
-  }
-  throw usageError("--proxy", `required unless --pool is given: ${found}`, "provision help init");
 }
 
 async function choose(run: Run<Options>, found: readonly Proposal[]): Promise<Proposal> {
