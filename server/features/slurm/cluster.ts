@@ -17,7 +17,14 @@ import { isDefaultsName, parseConf } from "./conf-syntax.ts";
 import { SlurmComments } from "./comments.ts";
 import { type HoldStore, SlurmDrains } from "./drains.ts";
 import { externalNodeFiles } from "./external/node-files.ts";
-import { describesGpus, type GpuNode, gresConf, gresProblems, parametersWithGpus } from "./gres.ts";
+import {
+  describesGpus,
+  type GpuNode,
+  gresConf,
+  gresProblems,
+  hasLostGpus,
+  parametersWithGpus,
+} from "./gres.ts";
 import { furtherFiles, type LastGood, readLastGood } from "./last-good.ts";
 import { type SlurmLayout, slurmLayout } from "./layout.ts";
 import { withRestrictedLogins } from "./logins.ts";
@@ -25,7 +32,7 @@ import { newMungeKey } from "../../nodes/rotations/munge-key.ts";
 import { slurmNodeFiles } from "./node-files.ts";
 import { lastController } from "./pinned-images.ts";
 import { readConf, type Site, type SiteFile, siteOrError, textFile } from "./site.ts";
-import { slurmConf, type SlurmNode } from "./slurm-conf.ts";
+import { slurmConf, type SlurmConfInput, type SlurmNode } from "./slurm-conf.ts";
 import { submitFiles } from "./submit-files.ts";
 import { type AppError, orUndefined } from "../../base/lib/errors.ts";
 import { bmcRefusal } from "../../state/model/isolation.ts";
@@ -65,6 +72,8 @@ export class SlurmCluster {
   confError: string | undefined;
   /** Describes the nodes that do not get the GPUs which their settings state. */
   gpuProblems: readonly string[] = [];
+  /** The names of the nodes whose lines in slurm.conf still have a GPU that has disappeared. */
+  withLostGpus: ReadonlySet<string> = new Set();
   /** The IDs of the nodes that `slurm disable` is removing, whose jobs it has dealt with. With `all`, the controller's needs no longer matter. */
   beingDisabled: ReadonlySet<number> | "all" | undefined;
   readonly #deps: SlurmClusterDeps;
@@ -239,8 +248,8 @@ export class SlurmCluster {
     {
       hasPmix,
       hasAccounting,
-      drainsMain,
-    }: { hasPmix: boolean; hasAccounting: boolean; drainsMain?: boolean },
+      formerPartitions,
+    }: Pick<SlurmConfInput, "formerPartitions"> & { hasPmix: boolean; hasAccounting: boolean },
   ): Promise<Pick<LastGood, "conf" | "generated" | "hasAccounting">> {
     const { config, directory, hardwareOf, acceptedGpus } = this.#deps;
     const hardware = await hardwareOf(members.map(({ id }) => id));
@@ -268,6 +277,7 @@ export class SlurmCluster {
       return { ...described, parameters: parametersWithGpus(withGpus) };
     });
     this.gpuProblems = gresProblems(gpuNodes);
+    this.withLostGpus = new Set(gpuNodes.filter(hasLostGpus).map(({ name }) => name));
     const { enforceLimits = false, restrictLogins, powerOffIdleSeconds = 0, firstJobId } = this.#setup ?? {};
     const options = {
       accountingHost: hasAccounting ? this.head.address : undefined,
@@ -290,7 +300,7 @@ export class SlurmCluster {
       nodes,
       site: isolatedConf(config.isolation, site.conf).conf,
       hasPmix,
-      drainsMain,
+      formerPartitions,
       options,
     });
     return { conf, generated, hasAccounting };

@@ -6,9 +6,10 @@ import type { SlurmCluster } from "./cluster.ts";
 import type { ControllerInput } from "./controller.ts";
 import { lastGoodSite, readLastGood } from "./last-good.ts";
 import { unfinishedJobs } from "./queries.ts";
+import { retiredPartitions, statesOnRetirement } from "./retired-partitions.ts";
 import type { SlurmRoster } from "./roster.ts";
 import type { Site } from "./site.ts";
-import { generatedMain, reservedKeysIn } from "./slurm-conf.ts";
+import { reservedKeysIn } from "./slurm-conf.ts";
 import type { Source } from "./source.ts";
 
 type Deps = {
@@ -22,14 +23,14 @@ type Deps = {
 /** The configuration to apply. If it is not the one that the site and the inventory describe, `error` is the reason. */
 export type Wanted = { input: ControllerInput; error?: string };
 
-const mainIntervalMs = 10_000;
+const partitionsIntervalMs = 10_000;
 
 /** Chooses the configuration of the head's controller, and the ones to go back to if it does not start. */
 export class ControllerConfigurations {
   readonly #deps: Deps;
-  /** The running configuration in which the draining partition `main` was found empty. */
-  #withEmptyMain: ControllerInput | undefined;
-  #mainDueMs = 0;
+  /** The retired partitions that were found empty, and the configuration that was running then. */
+  #emptied: { configuration: ControllerInput; partitions: readonly string[] } | undefined;
+  #partitionsDueMs = 0;
 
   /** Returns the same result until one of its inputs changes. */
   readonly wanted = reconcile({
@@ -39,7 +40,7 @@ export class ControllerConfigurations {
       source,
       site,
       this.#deps.usesAccounting(),
-      this.#withEmptyMain,
+      this.#emptied,
     ],
     run: (setup, source, site) => this.#firstThatParses(setup, source, site),
   });
@@ -48,13 +49,16 @@ export class ControllerConfigurations {
     this.#deps = deps;
   }
 
-  /** Lets the next configuration leave out the draining partition `main` once it has no jobs. */
-  async followMain(run: RunSlurm, nowMs: number): Promise<void> {
+  /** Lets the next configuration leave out the retired partitions that have no jobs. */
+  async followPartitions(run: RunSlurm, nowMs: number): Promise<void> {
     const running = this.#deps.running();
-    if (running === undefined || nowMs < this.#mainDueMs) return;
-    this.#mainDueMs = nowMs + mainIntervalMs;
-    if (generatedMain(running) === "draining" && (await unfinishedJobs(run, "main")).length === 0)
-      this.#withEmptyMain = running;
+    if (running === undefined || running === this.#emptied?.configuration || nowMs < this.#partitionsDueMs)
+      return;
+    this.#partitionsDueMs = nowMs + partitionsIntervalMs;
+    const partitions: string[] = [];
+    for (const name of retiredPartitions(running))
+      if ((await unfinishedJobs(run, name)).length === 0) partitions.push(name);
+    if (partitions.length > 0) this.#emptied = { configuration: running, partitions };
   }
 
   /** Finds syntax errors without a restart of the controller. `site` is a text if the site's files cannot be read. */
@@ -103,9 +107,11 @@ export class ControllerConfigurations {
   ): Promise<ControllerInput> {
     const { nodes } = this.#deps.roster.members();
     const former = this.#deps.running() ?? readLastGood(this.#deps.cluster.layout);
+    const formerPartitions = former && statesOnRetirement(former);
+    if (former === this.#emptied?.configuration)
+      for (const name of this.#emptied?.partitions ?? []) formerPartitions?.delete(name);
     const uses = {
-      drainsMain:
-        former !== undefined && former !== this.#withEmptyMain && generatedMain(former) !== undefined,
+      formerPartitions,
       hasPmix: this.#deps.roster.source()?.hasPmix === true,
       hasAccounting: this.#deps.usesAccounting(),
     };

@@ -49,6 +49,11 @@ export function parametersWithGpus(node: GpuNode): string[] {
   return entries.length === 0 ? others : [...others, `Gres=${entries.join(",")}`];
 }
 
+/** Returns true if accepting the node's hardware would change its `Gres`. */
+export function hasLostGpus(node: GpuNode): boolean {
+  return parametersWithGpus(node).join() !== parametersWithGpus({ ...node, accepted: [] }).join();
+}
+
 /** Returns the text of gres.conf(5). It names only the device files that exist, because slurmd exits if one is missing. */
 export function gresConf(nodes: readonly GpuNode[]): string {
   const devices = nodes.flatMap((node) => {

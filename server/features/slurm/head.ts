@@ -12,6 +12,7 @@ import type { Hooks } from "../hooks.ts";
 import { dumpAccounting } from "./accounting/backup.ts";
 import { SlurmCluster } from "./cluster.ts";
 import { slurmComponent } from "./component.ts";
+import { gpuJobRefusals } from "./gpu-jobs.ts";
 import { checkSlurmInventory, lostFeatureWarnings } from "./inventory-check.ts";
 import { confirmRules, holdWarnings, powerCycleRefusal, withSlurmWork } from "./job-rules.ts";
 import { mungeKeyRotation } from "./key-rotation.ts";
@@ -100,6 +101,7 @@ export function create(core: CoreObjects): Slurm {
     headImages: () => slurm.headImages(),
     needsImageOf: (node) => slurm.isMember(node),
     powerCycleRefusal: (node) => powerCycleRefusal(slurm, supervisor(), node),
+    hardwareRefusals: (nodes) => gpuJobRefusals(slurm, supervisor(), nodes),
 
     memberRules: (nodeId, rules) => slurm.mexecRules(nodeId, rules),
     memberInputs: () => [slurm.setup],

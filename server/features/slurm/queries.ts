@@ -32,6 +32,13 @@ export async function nodeComments(run: RunSlurm): Promise<Map<string, string>> 
   return new Map(rows.map(([name = "", ...rest]) => [name, rest.join("|").replace(/^\(null\)$/, "")]));
 }
 
+/** Returns the nodes on which a job has a GPU. Slurm prints the use as in `gpu:a100:1(IDX:0),shard:0`. */
+export async function nodesWithGpuJobs(run: RunSlurm): Promise<Set<string>> {
+  const rows = rowsOf(await run("sinfo", "--noheader", "--all", "--Node", "--Format=NodeList:|,GresUsed:"));
+  const inUse = /(?:^|,)(?:gpu|mps|shard)(?::[^:,]+)?:[1-9]\d*(?:[(,]|$)/;
+  return new Set(rows.flatMap(([name = "", used = ""]) => (inUse.test(used.trim()) ? name : [])));
+}
+
 /** Returns the jobs that have not finished, in all partitions or in one. */
 export async function unfinishedJobs(run: RunSlurm, partition?: string): Promise<SlurmJob[]> {
   const states = "PENDING,CONFIGURING,RUNNING,SUSPENDED,STOPPED,COMPLETING";

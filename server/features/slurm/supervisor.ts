@@ -320,7 +320,7 @@ export class SlurmSupervisor {
       await cluster.drains.apply(roster, this.run, performance.now());
       await cluster.comments.apply(roster, this.run, performance.now());
       if ((setup.powerOffIdleSeconds ?? 0) > 0) await this.powerSaving.apply(nodes, performance.now());
-      await this.#configurations.followMain(this.run, performance.now());
+      await this.#configurations.followPartitions(this.run, performance.now());
       await this.#jobIds.follow(this.run, performance.now());
     }
     this.#problem = undefined;

@@ -1,3 +1,4 @@
+import type { Hooks } from "../../features/hooks.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ChangeResponse } from "../../state/model/responses/changes.ts";
@@ -5,7 +6,13 @@ import type { NodeNics } from "../nics/node-nics.ts";
 import type { HealthDrains } from "./drains.ts";
 import type { NodeChecks } from "./node-checks.ts";
 
-type Deps = { directory: Directory; nodeChecks: NodeChecks; healthDrains: HealthDrains; nodeNics: NodeNics };
+type Deps = {
+  directory: Directory;
+  nodeChecks: NodeChecks;
+  healthDrains: HealthDrains;
+  nodeNics: NodeNics;
+  hooks: readonly Pick<Hooks, "hardwareRefusals">[];
+};
 type Request = { range: string; dryRun?: boolean };
 
 /** The administrator's actions on health checks. */
@@ -18,14 +25,20 @@ export class HealthUseCases {
 
   /** Makes the hardware that each node reported last the expected one. @throws AppError if the range is invalid */
   async acceptHardware({ range, dryRun = false }: Request): Promise<ChangeResponse> {
-    const { directory, nodeChecks, healthDrains, nodeNics } = this.#deps;
+    const { directory, nodeChecks, healthDrains, nodeNics, hooks } = this.#deps;
     const all = nodesOfRange(range, directory).map((node) => ({
       node,
       changes: [...nodeChecks.changesOf(node), ...nodeNics.changesOf(node)],
     }));
-    const { changed = [], unchanged = [] } = Object.groupBy(all, ({ changes }) =>
-      changes.length > 0 ? "changed" : "unchanged",
+    const { differing = [], unchanged = [] } = Object.groupBy(all, ({ changes }) =>
+      changes.length > 0 ? "differing" : "unchanged",
     );
+    const nodes = differing.map(({ node }) => node);
+    const failed = (
+      await Promise.all(hooks.map(async (each) => (await each.hardwareRefusals?.(nodes)) ?? []))
+    ).flat();
+    const refused = new Set(failed.map(({ name }) => name));
+    const changed = differing.filter(({ node }) => !refused.has(node.name));
     if (!dryRun && changed.length > 0) {
       await nodeNics.accept(changed.map(({ node }) => node));
       await nodeChecks.accept(changed.map(({ node }) => node));
@@ -35,7 +48,7 @@ export class HealthUseCases {
       dryRun,
       changed: changed.map(({ node }) => node.name),
       unchanged: unchanged.map(({ node }) => node.name),
-      failed: [],
+      failed,
       lines: changed.flatMap(({ node, changes }) =>
         changes.map(({ subject, message }) => `${node.name}: ${subject}: ${message}`),
       ),

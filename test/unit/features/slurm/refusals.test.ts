@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { every } from "../../../../server/base/os/every.ts";
-import { healthScene } from "../../../support/nodes/health-scene.ts";
+import { hardwareWith, healthScene } from "../../../support/nodes/health-scene.ts";
 import { anna, serveSlurmHead } from "../../../support/slurm/slurm-head.ts";
 import { SlurmStates } from "../../../support/slurm/slurm-states.ts";
 import { provision } from "../../cli/in-process.ts";
@@ -96,4 +96,26 @@ test("a controller that rejects the MUNGE key has refused the change, and a sile
   }
   slurmOf(core).drains.noteFailure("Unable to contact slurm controller (connect failure)");
   assert.equal((await command("drain n1 --no-wait")).status, 0);
+});
+
+test("the loss of a GPU is accepted only when no job uses the node's GPUs", async (t) => {
+  const { core, command } = await refusingHead(t);
+  let used = "gpu:a100:1(IDX:0),shard:0";
+  core.features.slurm.supervisor = {
+    whenStarted: async (query) => ({ result: await query(async () => `n1|${used}\n`) }),
+  };
+  const report = async (figures) => {
+    await healthScene(core).report("n1", { hardware: hardwareWith(figures) });
+    await slurmOf(core).render(slurmOf(core).members(), { conf: "", files: [] }, {});
+  };
+  await report({ gpus: 2 });
+  await report({ gpus: 2, gibibytes: 64 });
+  assert.match((await command("health accept n1")).stdout, /accepted: n1/);
+
+  await report({ gpus: 1, gibibytes: 64 });
+  const refused = await command("health accept all");
+  assert.match(refused.stderr, /^failed: n1: Slurm would end its running GPU jobs/);
+  assert.deepEqual([refused.status, healthScene(core).unhealthy()], [1, ["n1:gpus"]]);
+  used = "gpu:a100:0(IDX:N/A)";
+  assert.match((await command("health accept n1")).stdout, /accepted: n1/);
 });

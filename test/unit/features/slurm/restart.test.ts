@@ -9,6 +9,7 @@ import type { Child } from "../../../../server/base/os/child.ts";
 import { machine } from "../../../../server/base/os/supervisor.ts";
 import { architectureNames, hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
 import { JobIds } from "../../../../server/features/slurm/job-ids.ts";
+import { readLastGood } from "../../../../server/features/slurm/last-good.ts";
 import { writeFiles } from "../../../support/images/apt-repository.ts";
 import { anna, serveSlurmHead } from "../../../support/slurm/slurm-head.ts";
 import { temporaryDirectory } from "../../../support/general/temporary.ts";
@@ -126,6 +127,27 @@ test("a running node with jobs can be neither renamed nor taken out of Slurm, un
   await run("set-node", "n2", "--rename=n8");
   await core.useCases.slurm.disable({ range: "n1", force: true }, anna);
   await run("set-node", "n1", "--rename=n9");
+});
+
+test("a partition that the site removes stays until its last job has ended", async (t) => {
+  await using slurm = await startingController(t);
+  const { layout } = slurmOf(slurm.core);
+  const runsWith = (partitions: string) =>
+    until(partitions, () => {
+      writeFiles(slurm.directory, { listening: "" });
+      return (
+        readLastGood(layout)
+          ?.conf.match(/^PartitionName=.*/gm)
+          ?.join("; ") === partitions
+      );
+    });
+  slurm.listen("7|n1\n");
+  writeFiles("/", { [layout.siteConf]: "PartitionName=main\nPartitionName=old\n" });
+  await runsWith("PartitionName=main; PartitionName=old");
+  writeFiles("/", { [layout.siteConf]: "PartitionName=main\n" });
+  await runsWith("PartitionName=main; PartitionName=old Nodes=ALL State=INACTIVE");
+  slurm.listen();
+  await runsWith("PartitionName=main");
 });
 
 test("the head stores an unused job ID, at which the next queue starts", async (t) => {

@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import {
-  generatedMain,
-  reservedKeysIn,
-  slurmConf,
-  type SlurmNode,
-} from "../../../../server/features/slurm/slurm-conf.ts";
+  retiredPartitions,
+  statesOnRetirement,
+} from "../../../../server/features/slurm/retired-partitions.ts";
+import { reservedKeysIn, slurmConf, type SlurmNode } from "../../../../server/features/slurm/slurm-conf.ts";
 
 const cpu = { model: "", mhz: 0, sockets: 2, cores: 16, threads: 32 };
 
@@ -162,13 +161,42 @@ it("keeps the site's PrologFlags when logins are restricted", () => {
   ]);
 });
 
-it("keeps main as a draining partition beside the site's, unless the site defines main", () => {
-  const stateWith = (site: string, drainsMain: boolean): string | undefined => {
-    const conf = slurmConf({ head: { name: "pc1", address: "10.0.0.1" }, nodes: [], site, drainsMain });
-    return generatedMain({ conf, site: { conf: site } });
+/** Applies the site's files in turn, and returns the partitions that Provision adds to the last one. */
+function partitionsAfter(...sites: string[]): { lines: string[]; retired: string[] } {
+  let former = { conf: "", site: { conf: "" } };
+  for (const site of sites) {
+    const formerPartitions = statesOnRetirement(former);
+    const conf = slurmConf({ head: { name: "pc1", address: "10.0.0.1" }, nodes: [], site, formerPartitions });
+    former = { conf, site: { conf: site } };
+  }
+  return {
+    lines: former.conf.match(/(?<=^PartitionName=)\S+ Nodes=ALL .*/gm) ?? [],
+    retired: retiredPartitions(former),
   };
-  assert.equal(stateWith("", true), "default");
-  assert.equal(stateWith("PartitionName=batch", true), "draining");
-  assert.equal(stateWith("PartitionName=batch", false), undefined);
-  assert.equal(stateWith("PartitionName=main", true), undefined);
+}
+
+it("keeps main as a draining partition beside the site's, unless the site defines main", () => {
+  assert.deepEqual(partitionsAfter("", ""), { lines: ["main Nodes=ALL Default=YES"], retired: [] });
+  assert.deepEqual(partitionsAfter("", "PartitionName=batch", "PartitionName=batch"), {
+    lines: ["main Nodes=ALL State=DRAIN"],
+    retired: ["main"],
+  });
+  assert.deepEqual(partitionsAfter("PartitionName=batch").lines, []);
+  assert.deepEqual(partitionsAfter("", "PartitionName=main").lines, []);
+});
+
+it("keeps a partition that the site has removed, and starts none of its jobs on other nodes", () => {
+  const [before, after] = [
+    "PartitionName=main\nPartitionName=big Nodes=n1 State=UP",
+    "PartitionName=large State=UP",
+  ];
+  assert.deepEqual(partitionsAfter(before, after, after), {
+    lines: ["main Nodes=ALL State=INACTIVE", "big Nodes=ALL State=INACTIVE"],
+    retired: ["main", "big"],
+  });
+  assert.deepEqual(partitionsAfter(before, "").lines, [
+    "main Nodes=ALL Default=YES",
+    "big Nodes=ALL State=INACTIVE",
+  ]);
+  assert.deepEqual(partitionsAfter(before, after, before).retired, ["large"]);
 });
