@@ -18,6 +18,7 @@ import { Members } from "./cluster/membership/members.ts";
 import { RebootOrder } from "./node/reboot/reboot-order.ts";
 import { problemCheckMs, type ProblemMonitor } from "./node/problems/monitor.ts";
 import { startPulse, watchdogProblems } from "./node/problems/watchdog.ts";
+import { protectMountPoints } from "./node/readiness/mount-points.ts";
 import { nodeReadiness } from "./node/readiness/node-readiness.ts";
 import type { Readiness } from "./node/readiness/readiness.ts";
 import { machineKexec } from "./node/reboot/kexec.ts";
@@ -84,6 +85,7 @@ type Agent = {
 async function run(): Promise<void> {
   calmHelperThreads();
   if (process.argv[2] === "--check") return checkRuntime();
+  if (process.argv[2] === "--protect-mount-points") return protectMountPoints("/", say);
   const stopSignal = abortOnTermination();
   const config = loadConfig(configFile);
   say(`agent started on ${config.node}, reporting to ${config.url}`);

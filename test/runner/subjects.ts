@@ -40,7 +40,8 @@ const subjects = {
     sources: ["server/netboot/nfs", "templates/ganesha"],
   },
   storage: {
-    tests: "{cabinet,whole-cabinet,raid-*,disk-notifications,storage-programs,disk-root,distributions}",
+    tests:
+      "{cabinet,whole-cabinet,raid-*,disk-notifications,mount-points,storage-programs,disk-root,distributions}",
     sources: [
       "agent/node/storage",
       "agent/node/root-disk",

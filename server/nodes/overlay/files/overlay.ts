@@ -18,6 +18,7 @@ import { withBothHostKeys } from "./known-hosts.ts";
 import { libraryCacheFiles } from "./library-cache.ts";
 import { lockedMemoryFiles } from "./locked-memory.ts";
 import { logDiskFiles } from "./log-disk.ts";
+import { mountPointFiles } from "./mount-points.ts";
 import { nfsClientFiles } from "./nfs-client.ts";
 import { enablingLink, type OverlayFile, publicFile, symbolicLink, textFile } from "./overlay-file.ts";
 import { checkLinks, ownersList, ownFiles } from "./custom-files.ts";
@@ -91,6 +92,7 @@ export function overlayFiles(
     textFile("/usr/lib/tmpfiles.d/provision-locale.conf", "f /etc/locale.conf - - - - LANG=C.UTF-8\\n\n"),
     ...localeFiles(input.settings),
     ...nfsClientFiles(templates, view),
+    ...mountPointFiles,
     ...shutdownFiles,
     ...watchdogFiles,
     ...limitFiles(templates, input),
