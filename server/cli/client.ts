@@ -25,7 +25,7 @@ type HttpRequest = { method: Method; path: string; body?: object };
 
 type Items<Key extends PageRouteKey | LogRouteKey> = RouteResponse<Key>["items"];
 
-type LogRouteKey = "GET /api/v1/events" | "GET /api/v1/history";
+type LogRouteKey = "GET /api/v1/events" | "GET /api/v1/history" | "GET /api/v1/history/actions";
 
 /** A head that does not respond for this long has hung. Adding thousands of nodes takes only seconds. */
 const responseLimitMs = 120_000;

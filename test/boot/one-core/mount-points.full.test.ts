@@ -4,9 +4,10 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { temporaryDirectory } from "../../support/general/temporary.ts";
 import { timeLimit } from "../../support/general/time-limit.ts";
+import { readFromHead } from "../../support/head/head-socket.ts";
 import { bootLab, eventually, expectSuccess, imageStore } from "../../support/lab/boot-lab.ts";
 
-const { lab, on, paths, provision, nodeOf, why } = bootLab();
+const { lab, on, paths, provision, nodeOf } = bootLab();
 after(() => lab("down"));
 
 /** This service starts as early as an ordinary one can, and lists the directories that take its file. */
@@ -43,7 +44,9 @@ test("no service writes into the mount point of a failed disk or mount", timeLim
   writeFileSync(file, JSON.stringify({ version: 1, nodes: { n001 } }));
   expectSuccess(await lab("up", file, "--image-store", imageStore, "--no-wait"), ["lab up"]);
   await eventually("the node waits for its mounts", 1500, async () =>
-    /the required mounts/.test(JSON.stringify(await why("n001"))) ? true : undefined,
+    /the required mounts/.test(JSON.stringify(await readFromHead(paths.socket, "/api/v1/status")))
+      ? true
+      : undefined,
   );
   assert.deepEqual((await on("n001", "cat /run/written")).split("\n"), [
     "/disk/inner",
