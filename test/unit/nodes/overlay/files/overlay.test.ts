@@ -190,6 +190,8 @@ describe("files of a node", () => {
       "root 644 /usr/lib/systemd/system/provision-jobs.service",
       "root 644 /etc/systemd/system/provision-agent.service.d/jobs.conf",
       "root 644 /usr/lib/tmpfiles.d/provision-locale.conf",
+      "root 644 /usr/lib/systemd/system/provision-mount-points.service",
+      "root 644 /usr/lib/systemd/system/sysinit.target.wants/provision-mount-points.service",
       "root 644 /usr/lib/systemd/system/run-rootfsbase.mount.d/provision.conf",
       "root 644 /usr/lib/systemd/system/reboot.target.d/provision.conf",
       "root 644 /usr/lib/systemd/system/kexec.target.d/provision.conf",
