@@ -114,6 +114,13 @@ export function dnsComponent(
         subject: name,
         text: `ignoring the dnsRecords ${namesText(taken)}, because a node or the head has the same name`,
       });
+    const tcpOwner = server.tcpOwner();
+    if (tcpOwner !== undefined)
+      problems.push({
+        kind: "dns-port",
+        subject: name,
+        text: `DNS queries over TCP go to ${tcpOwner}, which listens on port ${dnsPort} of all interfaces, including ${device}`,
+      });
     const summary = `${address}:${dnsPort} on ${device}, ${domain}; ${servers === "" ? "no forwarders" : `forwarding to ${servers}`}`;
     return { ...reportOf(summary, problems, notes), counters: server.counters() };
   };
@@ -125,7 +132,7 @@ export function dnsComponent(
     await server.stop();
     await watch.stop();
   };
-  return optionalComponent({ name, start, stop, status }, log);
+  return optionalComponent({ name, start, stop, status, check: () => server.reclaimTcp() }, log);
 }
 
 function servedSubnets({ networks, boot }: Config): Subnet[] {

@@ -146,13 +146,17 @@ test("init turns on the services that cannot clash", async () => {
   const flags = ["--router", "10.77.0.254", "--without", "logs"];
   assert.deepEqual(await init(...pool, ...flags), { dns: false, nat: false, ntp: true, logs: false });
 
-  // A head whose DNS port is taken still boots nodes, and takes the port when it becomes free.
+  // Beside a server on all addresses, the head answers over UDP. It takes the TCP port when that becomes free.
   assert.match((await doctor())["dns"]?.detail ?? "", /port 53 is already in use by dnsmasq/);
   await head.start();
-  assert.partialDeepStrictEqual(await part("dns"), { state: "failed" });
+  assert.partialDeepStrictEqual(await part("dns"), { state: "running" });
+  assert.match((await part("dns"))?.detail ?? "", /over TCP go to dnsmasq/);
+  assert.match(await dig("n007.cluster.lan"), /status: NXDOMAIN[^]*flags: qr aa /);
   assert.partialDeepStrictEqual(await part("dhcp"), { state: "running" });
   rival.kill();
-  await until("DNS has recovered", async () => (await part("dns"))?.state === "running");
+  await rival;
+  await listens(rack.head, 53);
+  assert.doesNotMatch((await part("dns"))?.detail ?? "", /dnsmasq/);
 });
 
 test("init --pool refuses a network that has a DHCP server, unless the head is to be a second one", async () => {

@@ -7,6 +7,8 @@ import { numbersFor } from "../../base/net/address-numbers.ts";
 import { type DatagramPort, openDatagramPort } from "../../base/net/datagram-port.ts";
 import type { DeviceAddress } from "../../base/net/device-socket.ts";
 import { TcpListeners } from "../../base/net/tcp-listeners.ts";
+import { type UdpListener, udpListeners } from "../../base/net/udp-listeners.ts";
+import { identify } from "../../base/os/processes.ts";
 import { maxQueryBytes } from "./codec.ts";
 import { Forwarder, type ForwarderOptions } from "./forwarder.ts";
 import { frame, messagesOf } from "./framing.ts";
@@ -32,6 +34,7 @@ export class DnsServer {
   readonly #responder: ResponderDeps;
   readonly #ports: DatagramPort[] = [];
   readonly #tcp: TcpListeners;
+  #rival: UdpListener | undefined;
 
   constructor(options: DnsServerOptions) {
     const counters = this.#counters;
@@ -49,11 +52,32 @@ export class DnsServer {
     });
   }
 
+  /**
+   * Opens the ports. Debian's dnsmasq listens on all addresses by default, and can be first after a reboot. Linux gives a datagram to
+   * the socket with the more specific address, so the server then still gets the nodes' UDP queries. A TCP port cannot be shared.
+   */
   async start(): Promise<void> {
-    for (const listener of this.#options.listeners) {
-      this.#ports.push(await this.#openUdp(listener));
-      await this.#tcp.listen(listener);
+    const { listeners } = this.#options;
+    const others = listeners[0] === undefined ? [] : await udpListeners(listeners[0].port);
+    this.#rival = others.find(({ device }) => device === undefined);
+    const isShared = this.#rival !== undefined;
+    for (const listener of listeners) {
+      this.#ports.push(await this.#openUdp({ ...listener, isShared }));
+      if (!isShared) await this.#tcp.listen(listener);
     }
+  }
+
+  /** Returns the program that has the TCP port, if the server runs without it. */
+  tcpOwner(): string | undefined {
+    return this.#rival?.owner;
+  }
+
+  /** Opens the ports again if that program has exited. */
+  async reclaimTcp(): Promise<void> {
+    const pid = this.#rival?.pid;
+    if (pid === undefined || identify(pid) !== undefined) return;
+    await this.stop();
+    await this.start();
   }
 
   async stop(): Promise<void> {

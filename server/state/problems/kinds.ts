@@ -302,6 +302,12 @@ export const headKinds = {
       "repair that server, or remove it from networkServices.dnsForwarders or the head's /etc/resolv.conf",
     level: "notice",
   },
+  "dns-port": {
+    meaning: "Another DNS server has the TCP port, so the head answers only over UDP",
+    remedy:
+      "keep that server off the head's interfaces, and restart it; for dnsmasq, set bind-dynamic and except-interface=INTERFACE",
+    level: "notice",
+  },
   "dns-records": {
     meaning: "A node or the head has the name of a DNS record",
     remedy: "rename the entry in networkServices.dnsRecords",

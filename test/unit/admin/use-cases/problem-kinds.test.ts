@@ -17,6 +17,7 @@ import { recoveryStatus } from "../../../../server/nodes/recovery/findings.ts";
 import { rotationComponent } from "../../../../server/nodes/rotations/component.ts";
 import { ForwarderHealth } from "../../../../server/network-services/dns/forwarder-health.ts";
 import { LiveHosts } from "../../../../server/network-services/dns/hosts.ts";
+import { DnsServer } from "../../../../server/network-services/dns/server.ts";
 import { optionalComponent } from "../../../../server/state/host/optional-component.ts";
 import { reportOf } from "../../../../server/state/problems/component-report.ts";
 import { headKinds, problemKinds, reportedKinds } from "../../../../server/state/problems/kinds.ts";
@@ -289,6 +290,10 @@ const cases = {
   }),
   "dns-forwarders": withDeadForwarder(["192.0.2.2"]),
   "dns-forwarder": withDeadForwarder(["192.0.2.2", "192.0.2.3"]),
+  "dns-port": component((scene, isBroken, t) => {
+    t.mock.method(DnsServer.prototype, "tcpOwner", () => (isBroken() ? "dnsmasq (process 7)" : undefined));
+    return ofDns({}, scene);
+  }),
   "dns-records": component((scene, isBroken, t) => {
     t.mock.method(LiveHosts.prototype, "recordOf", () => (isBroken() ? undefined : {}));
     return ofDns({ dnsRecords: { n1: ["10.9.0.99"] } }, scene);
