@@ -51,7 +51,7 @@ test("a range looks up its image once, and asks no component that looks at every
     apiListener: {},
     agent: {},
     recovery: {},
-    nfs: { status: () => ({ state: "running" }) },
+    nfs: { status: () => ({ state: "running", problems: [] }) },
   };
   const running = createRunningHead({ config: core.config, servers, components, link: {}, log: silentLog });
   core.setRunning({ ...running, network: undefined });
