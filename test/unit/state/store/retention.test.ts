@@ -15,7 +15,7 @@ for (const [kind, schema] of [
     const backUp = (count: number) =>
       head.withCore(async ({ database }) => {
         const files: string[] = [];
-        while (files.length < count) files.push(await database.backup(Date.now()));
+        while (files.length < count) files.push(await database.backup(Date.now(), { kind: "nightly" }));
         return files;
       });
     await head.run("add-node", "n1", "--mac", "02:00:00:00:00:01");
