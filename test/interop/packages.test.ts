@@ -62,10 +62,11 @@ async function useWholeHead(installed: Installed, place: string): Promise<void> 
           ? true
           : undefined;
       await eventually("the head runs a job", 180, ready, () => Promise.resolve(log));
-      assert.equal(
-        (JSON.parse(await run("provision", "status", "--json")) as StatusResponse).version,
-        provisionVersion,
+      // The agent runs jobs a moment before the head has checked it.
+      const status = await eventually("all services run", 60, () =>
+        run("provision", "status", "--json").catch(() => undefined),
       );
+      assert.equal((JSON.parse(status) as StatusResponse).version, provisionVersion);
       writeFileSync(
         join(place, "cluster.yaml"),
         'version: 1\nnodes:\n  n001: { macs: ["52:54:00:00:00:01"] }\n',
