@@ -50,10 +50,13 @@ export function namesInRange(text: string, live: readonly Member[], all: readonl
   const liveNames = new Set(live.map(({ name }) => name));
   if (missing.size > 0) throw new MemberRangeError(`no available node matches ${listOf([...missing])}`);
   const down = names.filter((name) => !liveNames.has(name));
-  if (down.length > 0)
-    throw new MemberRangeError(`${listOf(down)} ${down.length === 1 ? "is" : "are"} down or unreachable`);
+  if (down.length > 0) throw downError(down);
   if (names.length === 0) throw new MemberRangeError("the node range selects no nodes");
   return names;
+}
+
+export function downError(names: readonly string[]): MemberRangeError {
+  return new MemberRangeError(`${listOf(names)} ${names.length === 1 ? "is" : "are"} down or unreachable`);
 }
 
 function listOf(names: readonly string[]): string {

@@ -2,7 +2,7 @@
 import { architectureOfMember, canRun, type JobArchitecture } from "../../../common/architecture.ts";
 import { foldNames } from "../../../common/fold-names.ts";
 import type { Member } from "../../../common/membership.ts";
-import { MemberRangeError, namesInRange } from "./member-range.ts";
+import { downError, MemberRangeError, namesInRange } from "./member-range.ts";
 import type { RunRequest } from "./run-request.ts";
 
 export type Selection = {
@@ -30,8 +30,7 @@ type Options = Pick<RunRequest, "nodes" | "exclude" | "architecture" | "all" | "
 export function selectMembers(options: Options, known: KnownMembers): Selection {
   const { nodes, exclude } = options;
   const home = known.all.find(({ name }) => name === known.home);
-  const selectable = options.task === true ? known.all : known.live;
-  const ranged = nodes === undefined ? undefined : namesInRange(nodes, selectable, known.all);
+  const ranged = nodes === undefined ? undefined : rangedNames(nodes, options, known);
   const architecture = options.architecture ?? impliedArchitecture(options, home, known);
   const runsAtHome = canRun(home ?? {}, architecture);
   const named = new Set(ranged);
@@ -62,6 +61,16 @@ export function selectMembers(options: Options, known: KnownMembers): Selection 
   };
 }
 
+/** Without --all, a range is a choice. It keeps its nodes that are down, because they can return while the job waits. */
+function rangedNames(range: string, { all, task, exclude }: Options, known: KnownMembers): string[] {
+  if (all) return namesInRange(range, known.live, known.all);
+  const names = namesInRange(range, known.all, known.all);
+  const live = new Set(known.live.map(({ name }) => name));
+  // A list waits for its nodes.
+  if (task === true || names.some((name) => live.has(name) && !exclude.includes(name))) return names;
+  throw exclude.length === 0 ? downError(names) : new MemberRangeError(`no other node in ${range} is up`);
+}
+
 function downNodes(range: string | undefined, architecture: JobArchitecture, known: KnownMembers): string[] {
   const live = new Set(known.live.map(({ name }) => name));
   const named = range === undefined ? undefined : new Set(namesInRange(range, known.all, known.all));
@@ -85,7 +94,7 @@ function impliedArchitecture(
   const live = new Set(known.live.map(({ name }) => name));
   // The architecture of a node that has never run is only assumed.
   const seen = known.all.filter(({ name, boot }) => boot !== 0 || live.has(name));
-  const named = new Set(namesInRange(nodes, seen, known.all));
+  const named = new Set(namesInRange(nodes, known.all, known.all));
   return seen.some((member) => named.has(member.name) && canRun(member, own)) ? own : "any";
 }
 

@@ -63,10 +63,13 @@ function onSuitableNode(place: Placer, deps: Deps): Placer {
       without.size === 0
         ? []
         : [`${directory?.path} is not shared with ${without.size} of the other machines`];
+    const mustStay = ties !== undefined || locales !== undefined || directory?.required === true;
     for (let misses = 0; misses < maxMisses; misses += 1) {
       const nodes = without.size === 0 ? request.nodes : namesExcept(without, request.nodes, allMembers());
       if (nodes?.length === 0) break;
       const placed = await place(nodes === undefined ? request : { ...request, nodes }, options);
+      // The nodes that are left in a range can be down or drained.
+      if (placed.kind === "nowhere" && placed.ahead === undefined && without.size > 0 && !mustStay) break;
       if (placed.kind !== "node") return finish(placed, reasons, false);
       const reason = await check(placed);
       if (reason === undefined) return finish(placed, reasons, false);
@@ -74,7 +77,6 @@ function onSuitableNode(place: Placer, deps: Deps): Placer {
       without.add(placed.member);
       reasons.push(reason);
     }
-    const mustStay = ties !== undefined || locales !== undefined || directory?.required === true;
     return mustStay ? finish(await place(atHome, options), reasons, true) : await place(request, options);
   };
 }

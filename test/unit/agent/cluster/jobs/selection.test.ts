@@ -35,6 +35,17 @@ test("a range permits another architecture only if it has no node like the home 
   });
 });
 
+test("a range needs one living node, unless the job runs on all of them", () => {
+  const nodes = "n[001-003]";
+  assert.deepEqual(select({ nodes }, [head, intel]).names, ["n001", "n002", "n003"]);
+  const retry = { nodes, exclude: ["n001"], architecture: "any" };
+  assert.deepEqual(select(retry, withoutIntel).names, ["n002", "n003"]);
+  assert.equal(select({ nodes: "n001,@arm" }, [head, intel]).architecture, "amd64");
+  assert.throws(() => select({ nodes }, [head]), { message: "n001, n002, n003 are down or unreachable" });
+  assert.throws(() => select(retry, [head, intel]), { message: "no other node in n[001-003] is up" });
+  assert.throws(() => select({ nodes, all: true }), { message: "n003 is down or unreachable" });
+});
+
 test("--all skips other architectures with a note, unless they are selected", () => {
   const { names, note } = select({ all: true });
   assert.deepEqual(names, ["n001"]);
