@@ -133,6 +133,12 @@ describe("a detached job", timeLimit(120), () => {
     assert.equal((await bash(loop)).stdout.trim(), "one\ntwo");
   });
 
+  it("is refused with --retry, unless it is a list", async () => {
+    const { stderr, exitCode } = await bash("mexec -d --retry 1 true");
+    assert.deepEqual([exitCode, stderr.includes("--detach --list FILE")], [2, true]);
+    assert.equal((await bash("mps --wait $(echo true | mexec -d --retry 1 --list -)")).exitCode, 0);
+  });
+
   it("expands %j and %% in --output, and never appends to a file by default", async () => {
     const id = await submit("-o 'x-%j-%%j-%d' echo one");
     await recordOf(id);

@@ -136,9 +136,12 @@ it(
       "mexec --cores 1 -n n002 -e A",
       "mexec --cores 1 -e OMP_NUM_THREADS=7",
       "mexec --cores 0",
+      "OMP_NUM_THREADS=7 MEXEC_THREADS=7 mexec --cores 1",
+      "mexec --cores 1 env OMP_NUM_THREADS=7 mexec --cores 1",
     ];
     for (const [at, start] of starts.entries())
-      assert.equal(await threads(start), ["1", "1", "7", ""][at], start);
+      assert.equal(await threads(start), ["1", "1", "7", "", "1", "7"][at], start);
+    assert.equal((await bash("mexec --cores 1 printenv MEXEC_THREADS")).stdout, "1");
     for (const start of ["mexec", "cd /tmp; mexec", "PROVISION_AGENT_SOCKET=/none mexec"])
       assert.match((await bash(`${start} --cores 4000 true`)).stderr, /needs 4000 cores/);
     assert.match((await bash("echo true | mexec --cores 2 --list - -o large")).stderr, /needs 2 cores/);

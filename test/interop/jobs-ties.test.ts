@@ -284,6 +284,11 @@ test("--why gives the reason", async () => {
   assert.match((await bash("mexec --why tool")).stdout, /bin\/tool is not the same on n002$/m);
 });
 
+test("the control characters of a path do not reach the terminal", async () => {
+  const { stdout, stderr } = await bash("f=$L/tmp/$'a\\e[2J'; mexec -v test -e $f; mexec --why cat $f");
+  for (const text of [stdout, stderr]) assert.match(text, /tmp\/a\\u001b\[2J is not shared/);
+});
+
 /** Sends a request as mpmake does, and returns the frames of the reply. */
 async function request(body: object): Promise<[number, string][]> {
   const payload = Buffer.from(JSON.stringify(body));

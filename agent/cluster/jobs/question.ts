@@ -1,4 +1,5 @@
 /** Answers `mexec --why`. A question passes through the same decisions as a job, and ends where the job would start. */
+import { escapeControls } from "../../../common/escape-controls.ts";
 import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import type { RunRequest } from "./run-request.ts";
@@ -24,7 +25,7 @@ export function answerQuestion(
   request: Pick<RunRequest, "json">,
   forecasts: Forecast[],
 ): void {
-  const texts = forecasts.map(({ explanation }) => explanation.join("\n"));
+  const texts = forecasts.map(({ explanation }) => explanation.map(escapeControls).join("\n"));
   connection.send(frame.text, `${request.json === true ? JSON.stringify(forecasts) : texts.join("\n\n")}\n`);
   connection.send(frame.done, Uint8Array.of(0));
   connection.hangUp();

@@ -42,7 +42,7 @@ const char mexec_help[] =
     "  -N, --no-stdin        give the command empty standard input; without it, mexec reads ahead once\n"
     "                        the command has begun to read\n"
     "      --retry N         if the node fails, retry up to N times on other nodes; output written before the\n"
-    "                        failure is repeated\n"
+    "                        failure is repeated. With --detach, it requires --list\n"
     "      --timeout TIME    stop the command after it has run this long: 90s, 10m, 1h30m\n"
     "  -d, --detach          print the job ID and return at once. The job waits for a node if it must, and\n"
     "                        outlasts a logout. A failure adds one line to its output file\n"

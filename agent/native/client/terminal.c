@@ -9,14 +9,26 @@
 static struct termios terminal_before;
 static bool terminal_raw;
 
+/* Another user can choose the names in a shared directory, and a terminal would obey their escape sequences. */
+static void escape_controls(const char *text, char *escaped) {
+  for (const unsigned char *at = (const unsigned char *)text; *at != '\0'; at++) {
+    const bool is_c1 = at[0] == 0xc2 && at[1] >= 0x80 && at[1] <= 0x9f;
+    if (is_c1) at++;
+    if (is_c1 || *at == 0x7f || (*at < ' ' && *at != '\n' && *at != '\t')) escaped += sprintf(escaped, "\\u%04x", *at);
+    else *escaped++ = (char)*at;
+  }
+  *escaped = '\0';
+}
+
 void say(const char *format, ...) {
-  char text[4096];
+  char text[4096], escaped[6 * sizeof text];
   va_list arguments;
   va_start(arguments, format);
-  const int length = vsnprintf(text, sizeof text, format, arguments);
+  vsnprintf(text, sizeof text, format, arguments);
   va_end(arguments);
+  escape_controls(text, escaped);
   /* A terminal in raw mode needs CR LF to end a line. */
-  dprintf(STDERR_FILENO, "mexec: %.*s%s", length, text, terminal_raw ? "\r\n" : "\n");
+  dprintf(STDERR_FILENO, "mexec: %s%s", escaped, terminal_raw ? "\r\n" : "\n");
 }
 
 void terminal_restore(void) {

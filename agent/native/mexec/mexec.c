@@ -76,7 +76,7 @@ static char **chosen_environment(char **words, size_t count) {
   bool some_only = false;
   while (environ[before] != NULL) before++;
   for (size_t i = 0; i < count; i++) some_only = some_only || strchr(words[i], '=') == NULL;
-  char **environment = must(calloc(before + count + 2, sizeof *environment));
+  char **environment = must(calloc(before + count + 3, sizeof *environment));
   for (size_t i = 0; i < before; i++) {
     bool passed = !some_only || is_always_passed(environ[i]);
     for (size_t k = 0; k < count; k++) {
@@ -91,15 +91,27 @@ static char **chosen_environment(char **words, size_t count) {
   return environment;
 }
 
-/* OpenMP and most numerical libraries would start a thread for each core of the node. chosen_environment leaves space for the variable. */
-static void limit_threads(struct run_options *options) {
-  static char entry[32];
-  if (options->cores == 0 || variable_in(options->environment != NULL ? options->environment : environ, "OMP_NUM_THREADS") != NULL) return;
-  snprintf(entry, sizeof entry, "OMP_NUM_THREADS=%u", options->cores);
-  char **end = options->environment;
+/* A nested job with its own --cores must not keep the number of threads that mexec has set for the outer job. */
+static void drop_outer_threads(void) {
+  const char *threads = getenv("OMP_NUM_THREADS"), *set_by_mexec = getenv("MEXEC_THREADS");
+  if (threads != NULL && set_by_mexec != NULL && strcmp(threads, set_by_mexec) == 0) unsetenv("OMP_NUM_THREADS");
+  unsetenv("MEXEC_THREADS");
+}
+
+/* chosen_environment leaves space for two variables. */
+static void set_to_cores(struct run_options *options, const char *name) {
+  char *entry, **end = options->environment;
+  must(asprintf(&entry, "%s=%u", name, options->cores) < 0 ? NULL : entry);
   while (end != NULL && *end != NULL) end++;
   if (end != NULL) *end = entry;
   else putenv(entry);
+}
+
+/* OpenMP and most numerical libraries would start a thread for each core of the node. */
+static void limit_threads(struct run_options *options) {
+  if (options->cores == 0 || variable_in(options->environment != NULL ? options->environment : environ, "OMP_NUM_THREADS") != NULL) return;
+  set_to_cores(options, "OMP_NUM_THREADS");
+  set_to_cores(options, "MEXEC_THREADS");
 }
 
 /* Without a command, a question is about one that needs no files and has never run. */
@@ -148,6 +160,8 @@ static bool has_own_input_file(void) {
 static void check_together(const struct run_options *options) {
   if (options->arguments[0] == NULL) usage_fault("mexec", "missing command");
   if (options->all && (options->tty || options->detach || options->retries > 0)) usage_fault("mexec", "--all cannot be combined with --tty, --detach or --retry");
+  if (options->detach && options->retries > 0)
+    usage_fault("mexec", "--retry cannot be combined with --detach for one command; put it in a file, and use --detach --list FILE");
   if (options->tty && options->detach) usage_fault("mexec", "--tty cannot be combined with --detach: a detached command has no terminal");
   if (options->detach && !options->no_stdin && has_own_input_file())
     usage_fault("mexec", "a detached command cannot read this input; redirect it inside the job, as in sh -c './simulate < input', or add --no-stdin");
@@ -238,6 +252,7 @@ int mexec_main(int argc, char **argv) {
   }
   options.arguments = argv + optind;
   list.variables = words;
+  if (options.cores > 0) drop_outer_threads();
   if (word_count > 0) options.environment = chosen_environment(words, word_count);
   if (options.all) options.no_stdin = true;
   limit_threads(&options);
