@@ -1,3 +1,4 @@
+import { rm } from "node:fs/promises";
 import { reported } from "../base/os/supervisor.ts";
 import type { Config } from "../state/config/config.ts";
 import { headName } from "../state/config/head-name.ts";
@@ -12,6 +13,7 @@ import type { NfsServer } from "../netboot/nfs/server.ts";
 import { atStart, type Component } from "../state/host/components.ts";
 import { reportOf } from "../state/problems/component-report.ts";
 import { ofHead } from "../state/problems/open-problem.ts";
+import { ledgerFiles } from "../state/store/head-files.ts";
 import { endpoint } from "./boot-servers.ts";
 import type { Core } from "./core.ts";
 
@@ -84,7 +86,11 @@ export function agentComponents(
 ): { formerAgent: Component; component?: Component; isOutdated: () => boolean } {
   const name = "agent";
   if (!config.cluster.agent) {
-    const formerAgent = atStart(name, () => endHeadAgent(config.stateDirectory));
+    const formerAgent = atStart(name, async () => {
+      await endHeadAgent(config.stateDirectory);
+      // With these files, `mexec --detach` would wait for the agent to return.
+      await Promise.all(ledgerFiles(config).map((file) => rm(file, { force: true })));
+    });
     return { formerAgent, isOutdated: () => false };
   }
   const agent = new HeadAgent({

@@ -19,6 +19,8 @@ export class JobIds {
     this.#file = file;
     this.#boot = boot;
     this.#last = this.#saved = kept?.boot === boot ? kept.last : 0;
+    // The file also shows mexec that this machine has an agent, while that is away.
+    orUndefined(() => this.#save(this.#last));
   }
 
   next(node: string): string {

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../mexecd/endpoint.h"
 #include "architecture.h"
 #include "own-job.h"
 #include "query.h"
@@ -22,6 +24,10 @@
 
 /* The name of a process that has left its caller. agent/cluster/jobs/processes.ts knows it too. */
 #define BACKGROUND_NAME "mexec-detached"
+
+/* An agent is away for a few seconds when it restarts, alone or with the head. */
+#define AGENT_WAIT_MS 15000
+#define AGENT_CHECK_MS 100
 
 static int caller = -1; /* the pipe on which the caller's process waits */
 static bool has_returned;
@@ -60,11 +66,33 @@ static void remove_unused_output(void) {
   if (!has_returned && output.is_created) unlink(output.path);
 }
 
+/* An agent accepts connections before it knows its cluster, so only an answer shows that it is back. */
+static bool agent_answers(void) {
+  struct buffer request = {0}, reply = {0};
+  json_text(&request, "kind", "shared");
+  const bool has_answered = query_agent(&request, &reply);
+  free(reply.data);
+  return has_answered;
+}
+
+void detach_refuse_without_agent(void) {
+  if (!detach_has_begun() || !is_agent_installed()) return;
+  say("cannot submit the job: the agent of this machine is not running\n"
+      "try: systemctl status provision-agent (on a node), provision status (on the head)");
+  exit(STATUS_FAILED);
+}
+
+static void await_installed_agent(void) {
+  const int64_t until_ms = monotonic_ms() + AGENT_WAIT_MS;
+  while (is_agent_installed() && !agent_answers() && monotonic_ms() < until_ms) poll(NULL, 0, AGENT_CHECK_MS);
+}
+
 void detach_begin(char **arguments) {
   int ends[2];
   /* No other file may get the number of a closed standard descriptor. */
   for (int file = 0; file <= STDERR_FILENO; file++)
     if (fcntl(file, F_GETFD) < 0 && open("/dev/null", O_RDWR) < 0) exit(STATUS_FAILED);
+  await_installed_agent();
   const pid_t child = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
   if (child < 0) {
     say("cannot start a process: %s", strerror(errno));
@@ -156,6 +184,7 @@ bool detach_prepare_command(struct run_options *options) {
   json_text(&request, "kind", "job-id");
   json_text(&request, "output", path_in(options->directory, options->output != NULL ? options->output : "."));
   if (query_agent(&request, &reply) && sscanf((char *)buffer_bytes(&reply), "%127s %d", id, &is_shared) == 2) own_job_set_id(id);
+  else detach_refuse_without_agent();
   const bool has_chosen_nodes = options->nodes != NULL || architecture_is_foreign(options->architecture);
   if (!has_chosen_nodes && options->directory != NULL && eaccess(options->directory, X_OK) != 0) {
     say("cannot change directory to %s: %s", options->directory, strerror(errno));

@@ -7,7 +7,7 @@
 #include "client.h"
 
 /* Returns in the background process. It keeps the caller's streams and process group until detach_return, so that errors and Ctrl-C
- * work as usual. */
+ * work as usual. It first waits briefly for an agent that is away. */
 void detach_begin(char **arguments);
 /* Prints the job's ID, leaves the caller's session and lets the caller's process exit. Later calls do nothing. */
 void detach_return(void);
@@ -15,6 +15,10 @@ bool detach_has_begun(void);
 bool detach_has_returned(void);
 /* Returns true for the process of a detached job or list, which must outlive the job that has submitted it. It can be called in a signal handler. */
 bool detach_is_background(pid_t pid);
+
+/* Exits with a message if the job is detached and this machine has an agent, which could not be reached. Without its agent, the job
+ * would start at once and leave no record. */
+void detach_refuse_without_agent(void);
 
 /* Returns `pattern` with the job's ID for %j, and a percent sign for %%. */
 char *detach_expand(const char *pattern);

@@ -165,6 +165,7 @@ int run_command(const struct run_options *options) {
         signals_catch();
         continue;
       }
+      if (options->detach) detach_refuse_without_agent();
       run.loss->lost = options->task;
       if (options->task || options->nodes != NULL || options->all || options->why || options->migratable || architecture_is_foreign(options->architecture)) {
         say("cannot reach other nodes: no agent is running on this machine: %s", strerror(errno));

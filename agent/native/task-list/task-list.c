@@ -31,6 +31,7 @@ static void find_working_directory(const struct run_options *job, char path[PATH
 
 static void use_this_machine(struct dispatch *dispatch) {
   const struct run_options *job = &dispatch->job;
+  detach_refuse_without_agent();
   if (job->nodes != NULL || architecture_is_foreign(job->architecture)) {
     say("cannot reach other nodes: no agent is running on this machine: %s", strerror(errno));
     exit(STATUS_FAILED);

@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, it } from "node:test";
+import { execa } from "execa";
+import type { RecordedJob } from "../../common/job-records.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
+import { scaled, timeLimit } from "../support/general/time-limit.ts";
+import { until } from "../support/general/until.ts";
+
+/** Two whole agents with one core each. The user is on the head, and n002 takes one remote job. Needs root and a C compiler. */
+let cluster: ClusterRack;
+const user = { uid: 64_001, gid: 64_001 };
+
+before(async () => {
+  cluster = await createClusterRack(2, { jobLimit: 1 });
+  cluster.change(1, { role: "head", guests: false });
+  for (const id of [1, 2]) cluster.start(id, "/dev/null");
+  await cluster.knows(1, "1:alive 2:alive");
+  await until("n002 runs a job", async () => (await bash("mexec -n n002 true")).exitCode === 0);
+});
+
+after(async () => {
+  await bash("mkill -9 --mine");
+  await cluster.dispose();
+});
+
+function bash(script: string) {
+  const { env } = cluster.command(1, "mexec");
+  return execa("bash", ["--norc", "-c", script], {
+    cwd: cluster.shared,
+    ...user,
+    extendEnv: false,
+    reject: false,
+    stdin: "ignore",
+    timeout: scaled(40_000),
+    env: { ...env, PATH: `${cluster.place}:/usr/bin:/bin` },
+  });
+}
+
+async function nodesOf(ids: string): Promise<string[]> {
+  const { stdout, stderr, exitCode } = await bash(`mps --wait --json ${ids.replaceAll("\n", " ")}`);
+  assert.equal(exitCode, 0, stderr);
+  return (JSON.parse(stdout) as RecordedJob[]).flatMap(({ nodes }) => nodes);
+}
+
+it("--detach is refused while the agent stays away, and waits for its return", timeLimit(120), async () => {
+  writeFileSync(join(cluster.shared, "one-task"), "true\n");
+  const files = readdirSync(cluster.shared);
+  await cluster.end(1);
+  const lines = ["mexec -d true", "mexec -d --list one-task"];
+  for (const { stdout, stderr, exitCode } of await Promise.all(lines.map(bash))) {
+    assert.deepEqual([stdout, exitCode], ["", 255]);
+    assert.match(stderr, /the agent of this machine is not running/);
+  }
+  assert.deepEqual(readdirSync(cluster.shared), files);
+
+  const waiting = Promise.all(lines.map(bash));
+  await until("both wait", () => cluster.processes("mexec\0-d\0").length >= 2);
+  cluster.start(1, "/dev/null");
+  const ids = (await waiting).map(({ stdout }) => stdout).join(" ");
+  assert.equal((await nodesOf(ids)).length, 2);
+});
