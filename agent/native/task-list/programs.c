@@ -11,12 +11,12 @@
 #include <unistd.h>
 
 #include "../client/environment.h"
+#include "../common/interpreters.h"
 #include "../client/ties.h"
 
 /* Each line can name other data files, and looking one up can take an NFS request. */
 #define MAX_GUESSES 4096
 
-static const char interpreters[] = "python* pypy* perl* ruby* R Rscript julia node php* lua* tclsh* octave* gnuplot csh tcsh fish";
 static const char build_tools[] = "make gmake mpmake ninja cmake meson cargo go";
 static const char compilers[] = "cc c++ gcc* g++* clang* gfortran* mpicc mpicxx mpif90 nvcc";
 /* These differ between logins, and do not select the work. */
@@ -170,7 +170,7 @@ static bool is_program(struct programs *programs, const char *word, bool is_laun
   bool is_new;
   if (strchr(word, '/') == NULL) {
     if (!is_launched || !isalpha((unsigned char)word[0]) || strpbrk(word, "= ") != NULL) return false;
-    if (standard_kind(word) != PROGRAM_NONE || is_listed(interpreters, word)) return true;
+    if (standard_kind(word) != PROGRAM_NONE || is_interpreter(word)) return true;
   }
   if (!resolve(programs, word, path)) return false;
   if (is_launched && strchr(word, '/') != NULL) return stat(path, &status) == 0 && S_ISREG(status.st_mode) && access(path, X_OK) == 0;
@@ -218,24 +218,6 @@ static void take_sourced(struct programs *programs, const char *word) {
   const bool is_in_script = programs->script.file != NULL && script_find(&programs->script, word, path);
   use_word(programs, word, is_in_script ? AS_SOURCE : AS_SHELL_SCRIPT);
   if (is_in_script) script_read_file(&programs->script, path, true);
-}
-
-/* Returns the file that an interpreter runs, or NULL. All arguments after that file, or after code in an option, are data. */
-static const char *source_of(char **words, const char *input) {
-  const char *name = last_part(words[0]);
-  const bool takes_option = is_listed("awk gawk mawk sed", name), is_java = strcmp(name, "java") == 0;
-  if (!takes_option && !is_java && !is_listed(interpreters, name)) return NULL;
-  for (words++; *words != NULL; words++) {
-    const char *word = *words;
-    if (is_java ? is_listed("*.jar *.java", word) && strchr(word, ':') == NULL : strcmp(words[-1], "-f") == 0 && word[0] != '-') return word;
-    if (is_java && word[0] != '-' && words[-1][0] != '-') break;
-    if (takes_option || is_java) continue;
-    if (strncmp(word, "--file=", 7) == 0) return word + 7;
-    const bool is_short = word[0] == '-' && word[1] != '-' && strlen(word) <= 5;
-    if (is_listed("- -r --eval", word) || (is_short && is_listed(name[0] == 'p' && name[1] == 'y' ? "*c *m" : "*e *E", word))) return NULL;
-    if (word[0] != '-' && !is_listed("CMD BATCH", word) && !is_listed("-W -X -I -t -p --threads", words[-1])) return word;
-  }
-  return takes_option || is_java ? NULL : input;
 }
 
 static void take_words(struct programs *programs, char **words, const char *input) {
