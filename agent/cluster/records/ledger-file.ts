@@ -13,6 +13,8 @@ export type Entry = {
   resume?: unknown;
   /** The session that has submitted a detached job, until `mps --wait` has returned its result. */
   session?: number | undefined;
+  /** True if `mps --wait` has returned the result to another session. */
+  isReported?: boolean | undefined;
 };
 
 type Header = { boot: string | undefined };

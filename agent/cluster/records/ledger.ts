@@ -159,6 +159,18 @@ export class JobLedger {
       if (entry.job.uid === uid) this.#saveLater(Object.assign(entry, { session: undefined }));
   }
 
+  /** Returns the IDs of a user's detached jobs whose results `mps --wait` has returned to no session. */
+  unreported(uid: number): string[] {
+    return this.entries().flatMap(({ job, session, isReported }) =>
+      job.uid === uid && session !== undefined && isReported !== true ? job.id : [],
+    );
+  }
+
+  setReported(uid: number, ids: readonly string[]): void {
+    for (const entry of ids.flatMap((id) => this.#entries.get(id) ?? []))
+      if (entry.job.uid === uid) this.#saveLater(Object.assign(entry, { isReported: true }));
+  }
+
   entries(): readonly Readonly<Entry>[] {
     return [...this.#entries.values()];
   }

@@ -35,7 +35,8 @@ export type Found = FoundJob & { heldBy?: string | undefined };
 /** `head` is `away` if the records on the head could not be read, and `none` if this agent has no head. */
 export type SearchResult = { jobs: Map<string, Found>; head: "read" | "away" | "none"; silent: string[] };
 
-type Question = JobQuery & { unsentOnly: boolean };
+/** `unreported` adds the user's jobs that no `mps --wait` has returned. `reported` has the IDs of those that one has returned now. */
+type Question = JobQuery & { unsentOnly: boolean; unreported?: boolean; reported?: readonly string[] };
 
 const headLimitMs = 5000;
 
@@ -86,6 +87,18 @@ export class RecordSearch {
     return result;
   }
 
+  /** Returns a user's detached jobs whose results no `mps --wait` has returned. Only their home nodes know that. */
+  async unreported(uid: number): Promise<Map<string, Found>> {
+    const question = { uid, ids: [], unsentOnly: false, unreported: true };
+    return (await this.#fromMembers(question, this.#deps.members())).jobs;
+  }
+
+  async setReported(uid: number, jobs: readonly Found[]): Promise<void> {
+    const homes = new Set(jobs.map(({ home }) => home));
+    const asked = this.#deps.members().filter(({ name }) => homes.has(name) || name === this.#deps.node());
+    await this.#fromMembers({ uid, ids: [], unsentOnly: false, reported: jobs.map(({ id }) => id) }, asked);
+  }
+
   async #fromMembers(question: Question, members: readonly Member[]): Promise<SearchResult> {
     const { node, peers } = this.#deps;
     const result: SearchResult = { jobs: new Map(), head: "none", silent: [] };
@@ -111,8 +124,9 @@ export class RecordSearch {
 
   #here(question: Question): Found[] {
     const { ledger, node, nowMs, ledgerNowMs } = this.#deps;
-    const { uid, unsentOnly } = question;
-    const ids = new Set("ids" in question ? question.ids : []);
+    const { uid, unsentOnly, unreported, reported = [] } = question;
+    ledger.setReported(uid, reported);
+    const ids = new Set(unreported === true ? ledger.unreported(uid) : "ids" in question ? question.ids : []);
     const entries = ledger.entries().filter(({ job, isSent }) => {
       if (isSent && unsentOnly && !isHeld(job)) return false;
       return "ids" in question

@@ -8,7 +8,7 @@ import type { JobLedger } from "./ledger.ts";
 import type { SearchResult, Found, RecordSearch } from "./search.ts";
 
 export type WaitDeps = {
-  search: Pick<RecordSearch, "list" | "find">;
+  search: Pick<RecordSearch, "list" | "find" | "unreported" | "setReported">;
   ledger: Pick<JobLedger, "unawaited" | "setAwaited">;
   sessionOf: (pid: number) => number | undefined;
   sleep: (ms: number) => Promise<unknown>;
@@ -36,7 +36,14 @@ export async function waitForJobs(
   const ids = named.length > 0 ? named : await wait.openJobs();
   const jobs = ids && (await wait.ends(ids));
   if (ids === undefined || jobs === undefined) return;
-  deps.ledger.setAwaited(connection.caller.uid, ids);
+  const { uid, pid } = connection.caller;
+  // Another session keeps its claim to the results of its jobs, or a script there would miss a failure.
+  const ofSession = new Set(deps.ledger.unawaited(uid, deps.sessionOf(pid) ?? -1));
+  deps.ledger.setAwaited(
+    uid,
+    ids.filter((id) => ofSession.has(id)),
+  );
+  await deps.search.setReported(uid, jobs);
   if (request["json"] === true) connection.send(frame.text, jsonOf(jobs));
   const failed = jobs.filter((job) => statusOf(job) !== 0);
   const [only] = jobs.length === 1 ? jobs : [];
@@ -75,11 +82,12 @@ class Wait {
 
   /**
    * Returns the IDs of the user's jobs that have not ended, without the one in which the client runs. The detached jobs of the client's
-   * session count even if they have ended, because a script would otherwise miss an early failure.
+   * session count even if they have ended, because a script would otherwise miss an early failure. So do the failures in other sessions.
    */
   async openJobs(): Promise<string[] | undefined> {
     const { search, ledger, sessionOf } = this.#deps;
     const { uid, pid } = this.#connection.caller;
+    const unreported = search.unreported(uid);
     let listed = await search.list({ uid, kind: "open", all: false });
     while (listed.head === "away" && listed.silent.length > 0) {
       if (!this.#bearWith(["cannot list your jobs"], listed) || !(await this.#pause())) return undefined;
@@ -95,9 +103,24 @@ class Wait {
     const submitted = ledger
       .unawaited(uid, sessionOf(pid) ?? -1)
       .filter((id) => id !== this.#request["ownJob"]);
-    const awaited = [...new Set([...submitted, ...open])];
+    const failed = await this.#failuresAmong(await unreported);
+    const awaited = [...new Set([...failed, ...submitted, ...open])];
     if (awaited.length > 0) this.repeatWith(awaited);
     return awaited;
+  }
+
+  /** Returns the IDs of the jobs that have failed. Those that have succeeded need no further search. */
+  async #failuresAmong(unreported: ReadonlyMap<string, Found>): Promise<string[]> {
+    const { search } = this.#deps;
+    const { uid } = this.#connection.caller;
+    const ids = [...unreported.keys()].slice(0, jobRecordLimits.keys);
+    const { jobs } = await search.find(uid, ids, unreported);
+    const ended = jobs.values().filter(({ state }) => state === "ended");
+    const { succeeded = [], failed = [] } = Object.groupBy(ended, (job) =>
+      statusOf(job) === 0 ? "succeeded" : "failed",
+    );
+    await search.setReported(uid, succeeded);
+    return failed.map(({ id }) => id);
   }
 
   /** Returns the records of the jobs when all have ended. */

@@ -97,7 +97,7 @@ export async function recordsScene(t: TestContext, retained?: number) {
         return id;
       },
       /** Returns what the client has received so far. */
-      mps: (request: object, uid = ada) => {
+      mps: (request: object, uid = ada, session = 7) => {
         const result = { stdout: "", stderr: "", status: undefined, again: undefined };
         const send = (type: number, payload) => {
           if (type === frame.text) result.stdout += payload;
@@ -107,7 +107,7 @@ export async function recordsScene(t: TestContext, retained?: number) {
         };
         const connection = { caller: { uid }, send, hangUp: () => undefined };
         void (request.kind === "wait"
-          ? waitForJobs(connection, request, { search, ledger, sessionOf: () => 7, sleep })
+          ? waitForJobs(connection, request, { search, ledger, sessionOf: () => session, sleep })
           : listEnded(connection, request, search));
         return result;
       },

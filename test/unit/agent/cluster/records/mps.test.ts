@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bob, handOver, recordsScene } from "../../../../support/jobs/records-scene.ts";
+import { ada, bob, handOver, recordsScene } from "../../../../support/jobs/records-scene.ts";
 
 const success = { outcome: "exited", status: 0 } as const;
 
@@ -125,7 +125,7 @@ test("mps --wait counts the early failure of its session's job once, also after 
   const [before, n2] = [startAgent("n1"), startAgent("n2")];
   for (const [status, session] of [
     [3, 7],
-    [4, 8],
+    [0, 8],
   ]) {
     const id = before.submit(status, { session });
     handOver(id, before, n2, "n2");
@@ -139,4 +139,30 @@ test("mps --wait counts the early failure of its session's job once, also after 
     await pass(1000);
     assert.equal(result.status, expected, result.stderr);
   }
+});
+
+test("mps --wait reports a failure after a new login on any machine, and still to its own session", async (t) => {
+  const { startAgent, pass } = await recordsScene(t);
+  const [n1, n2, n3] = ["n1", "n2", "n3"].map(startAgent);
+  const statuses = async (...logins) => {
+    const results = [];
+    for (const [agent, session] of logins) {
+      const result = agent.mps({ kind: "wait" }, ada, session);
+      await pass(1000);
+      results.push(result.status);
+    }
+    return results;
+  };
+  const run = async (status: number, fields = {}) => {
+    const id = n1.submit(status, { session: 7, ...fields });
+    handOver(id, n1, n2, "n2");
+    n2.ledger.end(id, { outcome: "exited", status });
+    await pass(300);
+  };
+  await run(0);
+  await run(3);
+  await run(5, { uid: bob });
+  assert.deepEqual(await statuses([n1, 8], [n1, 8], [n3, 9], [n1, 7], [n1, 7]), [3, 0, 0, 1, 0]);
+  await run(4);
+  assert.deepEqual(await statuses([n3, 9], [n3, 9], [n1, 8]), [4, 0, 0]);
 });
