@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
 import { execa } from "execa";
@@ -15,7 +15,10 @@ const user = { uid: 64_001, gid: 64_001 };
 before(async () => {
   cluster = await createClusterRack(2, { jobLimit: 1 });
   cluster.change(1, { role: "head", guests: false });
-  for (const id of [1, 2]) cluster.start(id, "/dev/null");
+  const differs = join(cluster.place, "differs");
+  writeFileSync(differs, "head", { mode: 0o644 });
+  cluster.start(1, "/dev/null");
+  cluster.start(2, "/dev/null", `mount --bind /etc/passwd ${differs}`);
   await cluster.knows(1, "1:alive 2:alive");
   await until("n002 runs a job", async () => (await bash("mexec -n n002 true")).exitCode === 0);
 });
@@ -44,6 +47,32 @@ async function nodesOf(ids: string): Promise<string[]> {
   return (JSON.parse(stdout) as RecordedJob[]).flatMap(({ nodes }) => nodes);
 }
 
+it(
+  "an idle head sends its jobs and tasks to a node, and runs only those that are tied to it",
+  timeLimit(120),
+  async () => {
+    for (const option of ["", "--best", "--now", "--migratable"])
+      assert.match((await bash(`mexec -v ${option} true`)).stderr, /running on n002/, option);
+    const { stdout } = await bash("seq -f 'true %g' 4 | mexec --list - --json");
+    assert.deepEqual([...new Set(JSON.parse(stdout).tasks.map(({ node }) => node))], ["n002"]);
+    assert.match((await bash("mexec -v test -e /tmp/new")).stderr, /running locally: \/tmp\/new/);
+    assert.match((await bash("mexec -v -n n001,n002 --why")).stdout, /n001 \(home\)/);
+  },
+);
+
+it("a job waits for a busy node, unless that cannot run it", timeLimit(120), async () => {
+  const gate = "until [ -e freed ]; do sleep 0.05; done";
+  const { stdout: ids } = await bash(`mexec -d sh -c '${gate}'; mexec -d true`);
+  assert.match((await bash("mexec --why")).stdout, /the job would wait/);
+  assert.equal((await bash("mexec --now true")).exitCode, 255);
+  for (const option of ["", "--now"])
+    assert.equal((await bash(`mexec ${option} cat ${cluster.place}/differs`)).stdout, "head");
+  assert.match((await bash(`mexec --why cat ${cluster.place}/differs`)).stdout, /must run on the home node/);
+  assert.match((await bash(`mexec -n all cat ${cluster.place}/differs`)).stderr, /is not the same on n002/);
+  await bash("touch freed");
+  assert.deepEqual(await nodesOf(ids), ["n002", "n002"]);
+});
+
 it("--detach is refused while the agent stays away, and waits for its return", timeLimit(120), async () => {
   writeFileSync(join(cluster.shared, "one-task"), "true\n");
   const files = readdirSync(cluster.shared);
@@ -59,5 +88,5 @@ it("--detach is refused while the agent stays away, and waits for its return", t
   await until("both wait", () => cluster.processes("mexec\0-d\0").length >= 2);
   cluster.start(1, "/dev/null");
   const ids = (await waiting).map(({ stdout }) => stdout).join(" ");
-  assert.equal((await nodesOf(ids)).length, 2);
+  assert.deepEqual(await nodesOf(ids), ["n002", "n002"]);
 });

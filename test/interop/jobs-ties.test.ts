@@ -232,6 +232,91 @@ test("an ordinary script leaves the home node", async () => {
   await assertLeaves(withScript('sort -T "$TMPDIR" -o $TMPDIR/sorted job', "TMPDIR=$L/tmp mexec ./job"));
 });
 
+/** Returns a line that writes a script in another language, and then runs `line`. Only Perl has to be installed. */
+function withSource(text: string, line = "mexec perl fit"): string {
+  const encoded = Buffer.from(`${text.replaceAll("$L", local)}\n`).toString("base64");
+  return `# ${JSON.stringify(text)}\necho ${encoded} | base64 -d >fit; chmod +x fit; ${line}`;
+}
+
+test("a script in another language is judged by the paths that it quotes", async () => {
+  const reads = '#!/usr/bin/perl\nopen F, "<$L/data"; print <F>';
+  assert.equal((await bash(withSource(reads))).stdout, "home");
+  const lines = [
+    "mexec ./fit",
+    "mexec perl -w fit",
+    "mexec ./program env/bin/python3 -u fit",
+    "mexec sh -c 'cd src; perl <../fit'",
+    withScript("timeout 5 perl fit").replace(/^#.*\n/, ""),
+  ];
+  const cases = {
+    'glob.glob("$L/lib/*.txt")': "$L/lib (in fit) is not the same",
+    "# it's a comment\nos.listdir('$L/lib/')": "$L/lib (in fit)",
+    'open(f"$L/tmp/result-{seed}", "w")': "$L/tmp/result-* (in fit) is not shared",
+    'open F, "> $L/tmp/result-$ARGV[0]"': "$L/tmp/result-*",
+    "my $text = `$L/bin/tool -x`": "$L/bin/tool (in fit)",
+    'query = """\n  select 1\n"""\nread("$L/data")': "$L/data",
+    '%files = (a => "$L/data")': "$L/data",
+  };
+  await assertStays({
+    ...Object.fromEntries(lines.map((line) => [withSource(reads, line), "$L/data (in fit)"])),
+    ...Object.fromEntries(Object.entries(cases).map(([text, reason]) => [withSource(text), reason])),
+  });
+});
+
+test("an ordinary script in another language leaves the home node", async () => {
+  const scripts = [
+    'x = 1 # not "$L/data"\n// nor "$L/data"\n"""Call it so:\n  fit("$L/data")\n"""',
+    'print("$L/data is not needed"); path.split("/"); dir = "/tmp"; html = "</td></tr>"',
+    'get("/api/v1/users"); get("https://example.org/usr/lib"); open(base + "/results/a.txt")',
+    'open("/proc/cpuinfo"); open(f"/proc/{pid}/stat"); open("/dev/null"); run("/usr/bin/sync")',
+    'open(f"/tmp/work.{os.getpid()}")\ntempfile.mkdtemp(dir="/var/tmp")\nopen F, ">/tmp/work.$$"',
+    `open("$L/equal"); glob("$L/equal-lib/*.so"); open("${shared}/new"); run("${shared}/fit")`,
+  ];
+  await assertLeaves(...scripts.map((text) => withSource(text)));
+  await assertLeaves(withSource('open("$L/data")', "mexec wc fit"));
+});
+
+test("a program runs at home if the node has other libraries outside the distribution", async () => {
+  const build = `set -e; cd ${place}
+    library() { echo "int $2(void) { return $3; }" | cc -shared -fPIC -xc - -o $1/lib$2.so "\${@:4}"; }
+    program() { echo "int $2(void); int main(void) { return $2(); }" | cc -xc - -o $1 -l$2 "\${@:3}"; }
+    library local value 9; library node value 7; library local equal 1; cp local/libequal.so node
+    library shared outer 'value()' -std=gnu89 -w -Llocal -lvalue -Wl,-rpath,${local}
+    program shared/direct-library value -Llocal -Wl,-rpath,${local}
+    program shared/indirect-library outer -Lshared -Wl,-rpath,'$ORIGIN'
+    program shared/equal-library equal -Llocal -Wl,--disable-new-dtags,-rpath,'/absent:$ORIGIN/../local'
+    program shared/cached-library value -Llocal
+    mkdir etc; echo ${local} >etc/conf; /sbin/ldconfig -X -f etc/conf -C etc/cache`;
+  await execa("bash", ["-c", `umask 022; ${build}`]);
+  assert.equal((await bash("mexec ./direct-library")).exitCode, 9);
+  const reason = "$L/libvalue.so (a library of ";
+  await assertStays({ "mexec ./direct-library": reason, "mexec sh -c ./indirect-library": reason });
+  await assertLeaves("mexec ./equal-library");
+  const withCache = `mount --bind ${place}/etc/cache /etc/ld.so.cache; ${place}/bin/mexec --why ./cached-library`;
+  const { stdout } = await execa("unshare", ["--mount", "sh", "-ec", withCache], {
+    cwd: shared,
+    env: { PATH: "/usr/bin:/bin", PROVISION_AGENT_SOCKET: socketOf(1) },
+    extendEnv: false,
+  });
+  assert.match(stdout, /libvalue\.so \(a library of cached-library\) is not the same/);
+});
+
+test("--nodes all accepts the nodes' system, but not their other files", async () => {
+  const others = "mexec -n 'all,!n001'";
+  for (const words of ["cat $L/data", "touch $L/tmp/new", "./program localhost $L/data", "tool"]) {
+    const { exitCode, stderr } = await bash(`${others} ${words}`);
+    assert.equal(exitCode, 255, words);
+    assert.match(stderr, /is not (?:the same|shared).*--nodes '\*'/);
+  }
+  assert.equal((await bash("mexec -n '*,!n001' cat $L/data")).stdout, "node");
+  await assertStays({ "mexec -n all touch $L/tmp/new": "$L/tmp/new is not shared" });
+  await assertLeaves(
+    `${others} ./program /usr/bin/sync /etc/shadow /proc/cpuinfo localhost -march=native`,
+    `${others} ./program $L/early/node-tool "$L/early/*"`,
+    `PATH=$L/toolset:$PATH ${others} -C $L/tmp ${shared}/program`,
+  );
+});
+
 test("variables that select local files keep a command at home, and those of a login do not", async () => {
   await assertStays({
     "LD_LIBRARY_PATH=/usr/lib:$L/lib mexec true": "$L/lib (LD_LIBRARY_PATH) is not the same",

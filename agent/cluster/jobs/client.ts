@@ -75,9 +75,9 @@ function waitRule({ now, why }: RunRequest): PlacementRequest["wait"] {
 }
 
 /** mpmake sends away only what its own machine has no capacity for. */
-function homeRule({ recipe, best, nodes }: RunRequest): PlacementRequest["home"] {
+function homeRule({ recipe, nodes }: RunRequest): PlacementRequest["home"] {
   if (recipe) return "avoid";
-  return best || nodes !== undefined ? "allow" : "prefer";
+  return nodes === undefined ? "prefer" : "allow";
 }
 
 /** Awaits `work`. On failure, sends the error to the client if it is still connected, and returns undefined. */

@@ -9,12 +9,12 @@ import type { Place } from "./sending.ts";
 export type Forecast = { action: "start" | "wait" | "fail"; node?: string; explanation: string[] };
 
 /** Describes a place, which the caller must release. `home` is the name of this machine. */
-export function forecastOf(place: Place, home: string, { json, tableWidth }: RunRequest): Forecast {
+export function forecastOf(place: Place, home: string, { json, now, tableWidth }: RunRequest): Forecast {
   const explanation = place.why(json === true ? undefined : tableWidth);
   if (place.kind !== "nowhere")
     return { action: "start", node: place.kind === "home" ? home : place.name, explanation };
   const { ahead, message } = place;
-  if (ahead === undefined)
+  if (ahead === undefined || now)
     return { action: "fail", explanation: [...explanation, `the job would fail: ${message}`] };
   const behind = ahead === 0 ? "" : ` behind ${ahead} of your jobs`;
   return { action: "wait", explanation: [...explanation, `the job would wait${behind}: ${message}`] };

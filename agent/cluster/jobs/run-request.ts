@@ -46,7 +46,7 @@ export type RunRequest = {
   resumes?: boolean;
   /** The client submits the job again if its node fails. */
   retries?: boolean;
-  /** Absent if the user has chosen other machines, or for a recipe. */
+  /** Absent if the user has named other machines, or for a recipe. */
   ties?: Ties | undefined;
   /** The ties of a migratable job whose first node the user has chosen. */
   uncheckedTies?: Ties;

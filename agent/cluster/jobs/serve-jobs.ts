@@ -86,7 +86,9 @@ export function serveJobs(deps: ServeJobsDeps): {
     userName: deps.userName,
     nowMs,
   });
-  const place = submitted.tracking(inSharedDirectory(deps.place, { node, shared, comparison, allMembers }));
+  const place = submitted.tracking(
+    inSharedDirectory(deps.place, { node, shared, comparison, allMembers, load: deps.load }),
+  );
   const host = new JobHost({
     ...detached,
     hold: deps.hold,
@@ -150,6 +152,7 @@ export function serveJobs(deps: ServeJobsDeps): {
   const cluster: ListCluster = {
     known: () => ({ home: node(), live: members(), all: allMembers() }),
     load: deps.load,
+    hasRunHere: (id) => ledger.ticket(id)?.nodes.includes(node()) === true,
     isShared: (directory) => shared.isShared(directory),
   };
   local.handle("list", (connection, request) => {

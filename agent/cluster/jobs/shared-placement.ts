@@ -1,8 +1,13 @@
+import { canRun } from "../../../common/architecture.ts";
+import type { KnownLoad } from "../../../common/contract.ts";
 import type { Member } from "../../../common/membership.ts";
+import { stateRefusal } from "../placement/choose.ts";
+import type { PlacementRequest } from "../placement/request.ts";
 import type { PathComparison } from "../shared/path-comparison.ts";
 import type { SharedDirectories } from "../shared/shared-directories.ts";
 import { localeDifference } from "./locales.ts";
 import type { Placer } from "./placer.ts";
+import { placeUnlessFutile } from "./futile-wait.ts";
 import type { Place } from "./sending.ts";
 import { type NodeCheck, tieCheck } from "./tie-check.ts";
 
@@ -11,6 +16,7 @@ type Deps = {
   shared: SharedDirectories;
   comparison: PathComparison;
   allMembers: () => readonly Member[];
+  load: (id: number) => KnownLoad | undefined;
 };
 
 /** After this many selected nodes that cannot run the job, the search ends. */
@@ -46,9 +52,12 @@ function onSuitableNode(place: Placer, deps: Deps): Placer {
       if (result.kind === "home" && result.reason !== undefined) ties?.onStay?.(result.reason);
       return result;
     };
-    const atHome = { ...request, nodes: [node()] };
+    const stay = async (reasons: readonly string[]): Promise<Place> =>
+      ties?.cannotStay === true
+        ? refusal(reasons.at(-1) ?? "")
+        : finish(await place({ ...request, nodes: [node()] }, options), reasons, true);
     const checkTies = ties === undefined ? undefined : await tieCheck(ties, deps.comparison);
-    if (typeof checkTies === "string") return finish(await place(atHome, options), [checkTies], true);
+    if (typeof checkTies === "string") return await stay([checkTies]);
     const check: NodeCheck = async (other) => {
       const [isShared, difference, ofLocale] = await Promise.all([
         directory === undefined || shared.isSharedWith(other.member, directory.path),
@@ -67,7 +76,14 @@ function onSuitableNode(place: Placer, deps: Deps): Placer {
     for (let misses = 0; misses < maxMisses; misses += 1) {
       const nodes = without.size === 0 ? request.nodes : namesExcept(without, request.nodes, allMembers());
       if (nodes?.length === 0) break;
-      const placed = await place(nodes === undefined ? request : { ...request, nodes }, options);
+      const narrowed = nodes === undefined ? request : { ...request, nodes };
+      const placed = await placeUnlessFutile(place, narrowed, options, async () => {
+        const waitsOnlyForOthers = ties?.cannotStay === true || homeOf(deps)?.role === "head";
+        return mustStay && waitsOnlyForOthers
+          ? await commonMiss(awaitedNodes(narrowed, deps), check)
+          : undefined;
+      });
+      if (typeof placed === "string") return await stay([placed]);
       // The nodes that are left in a range can be down or drained.
       if (placed.kind === "nowhere" && placed.ahead === undefined && without.size > 0 && !mustStay) break;
       if (placed.kind !== "node") return finish(placed, reasons, false);
@@ -77,8 +93,42 @@ function onSuitableNode(place: Placer, deps: Deps): Placer {
       without.add(placed.member);
       reasons.push(reason);
     }
-    return mustStay ? finish(await place(atHome, options), reasons, true) : await place(request, options);
+    return mustStay ? await stay(reasons) : await place(request, options);
   };
+}
+
+function homeOf({ node, allMembers }: Deps): Member | undefined {
+  const home = node();
+  return allMembers().find(({ name }) => name === home);
+}
+
+/** Returns the first of the other machines that may take a waiting job when they have space for it. */
+function awaitedNodes({ nodes, architecture = "any", uid }: PlacementRequest, deps: Deps): Member[] {
+  const [home, named] = [deps.node(), nodes && new Set(nodes)];
+  const isAwaited = (member: Member): boolean => {
+    if (member.name === home || named?.has(member.name) === false || !canRun(member, architecture))
+      return false;
+    const load = deps.load(member.id);
+    return (
+      load !== undefined && stateRefusal({ ...member, state: load.state, load }, false, uid) === undefined
+    );
+  };
+  return deps.allMembers().values().filter(isAwaited).take(maxMisses).toArray();
+}
+
+/** Returns the reason of the last node if none of them can run the job. */
+async function commonMiss(nodes: readonly Member[], check: NodeCheck): Promise<string | undefined> {
+  let reason: string | undefined;
+  for (const { id, name } of nodes) {
+    reason = await check({ member: id, name });
+    if (reason === undefined) break;
+  }
+  return reason;
+}
+
+function refusal(reason: string): Place {
+  const message = `${reason}; use a shared directory, or --nodes '*' for the nodes' own files`;
+  return { kind: "nowhere", message, why: () => [] };
 }
 
 /** Adds the reasons for which nodes were left out. `stays`: they apply to all other nodes. */

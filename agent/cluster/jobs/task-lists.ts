@@ -17,9 +17,11 @@ export type ListCluster = {
   load: (id: number) => KnownLoad | undefined;
   /** Returns true if other nodes may have this directory too. */
   isShared: (directory: string) => boolean;
+  /** Returns true if a task of the list with this ID has started on this machine. */
+  hasRunHere: (id: string) => boolean;
 };
 
-type List = { request: RunRequest; uid: number; directory: string };
+type List = { request: RunRequest; uid: number; directory: string; id?: string };
 
 const checkMs = 500;
 
@@ -39,7 +41,7 @@ export function followList(
   const first = capacitiesOf(list, cluster);
   if (first instanceof MemberRangeError) return refuse(connection, first.message);
   const { home } = cluster.known();
-  submitted.addBuild(connection, `mexec --list ${name}`, words);
+  list.id = submitted.addBuild(connection, `mexec --list ${name}`, words).id;
   let reported = reportOf(first, home);
   connection.send(frame.text, reported);
   const timer = setInterval(() => {
@@ -75,10 +77,10 @@ export function capacitiesOf(list: List, cluster: ListCluster): Map<string, numb
     if (tasks === 0) continue;
     capacities.set(member.name, isHome ? tasks : Math.min(tasks, member.jobLimit ?? tasks));
   }
-  // A migratable job starts on the head only if no node takes it.
+  // The head runs only the tasks that no node can run, so its cores count once the list has had such a task.
   const isOnHead = members.some(({ name, role }) => name === known.home && role === "head");
-  if (request.migratable && request.nodes === undefined && isOnHead && capacities.size > 1)
-    capacities.delete(known.home);
+  const usesHead = request.nodes !== undefined || (list.id !== undefined && cluster.hasRunHere(list.id));
+  if (isOnHead && !usesHead && capacities.size > 1) capacities.delete(known.home);
   return capacities;
 }
 

@@ -409,7 +409,8 @@ function placerOf(placement: Placement): Placer {
   return async (request, options): Promise<Place> => {
     const placed = await placement.place(request, options);
     if (placed.kind !== "home") return placed;
-    return { kind: "home", place: heldPlace(placed.job), why: placed.why };
+    const { job, ...explained } = placed;
+    return { ...explained, place: heldPlace(job) };
   };
 }
 

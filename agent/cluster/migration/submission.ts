@@ -35,8 +35,13 @@ const placesTried = 8;
 const tieBytesMost = 512 << 10;
 
 function requirementsOf({ ties, uncheckedTies, locales }: RunRequest, directory: string): Requirements {
-  const { paths = [], stay } = ties ?? uncheckedTies ?? {};
-  const requirements: Requirements = { ties: paths, stay, hasChosenNode: ties === undefined, directory };
+  const { paths = [], stay } = uncheckedTies ?? ties ?? {};
+  const requirements: Requirements = {
+    ties: paths,
+    stay,
+    hasChosenNode: ties === undefined || uncheckedTies !== undefined,
+    directory,
+  };
   if (Buffer.byteLength(JSON.stringify(paths)) > tieBytesMost)
     Object.assign(requirements, { ties: [], stay: "the command names too many paths to compare" });
   if (locales !== undefined) {
@@ -121,12 +126,8 @@ export class Submissions {
     job: JobWords,
     allowed: readonly string[] | null,
   ): readonly string[] | null {
-    const { own, isShared, members } = this.#context;
-    if (!request.best && !isShared(job.spec.directory)) return [own().name];
-    // A job cannot leave the head, so it starts there only if no node takes it.
-    if (own().role !== "head") return allowed;
-    const nodes = members().flatMap(({ role, name }) => (role === "node" ? [name] : []));
-    return allowed === null ? nodes : [...new Set(nodes).intersection(new Set(allowed))];
+    const { own, isShared } = this.#context;
+    return request.best || isShared(job.spec.directory) ? allowed : [own().name];
   }
 
   /** `required`: the node must share the job's directory. */

@@ -63,10 +63,15 @@ export class ClusterView {
    * Returns the memory, in MiB, that the largest permitted node has for jobs: the node's total memory minus the
    * headroom for the system. The result is capped at `enoughMiB`.
    */
-  largestRoomMiB(enoughMiB: number, nowMs: number, { nodes, architecture = "any" }: Scope): number {
+  largestRoomMiB(
+    enoughMiB: number,
+    nowMs: number,
+    { nodes, architecture = "any", leavesHome }: Scope & Pick<PlacementRequest, "leavesHome">,
+  ): number {
     let largestMiB = 0;
     for (const view of this.all(nowMs, nodes)) {
       const { load } = view;
+      if (leavesHome !== undefined && view.id === this.#parts.own) continue;
       if (load === undefined || !canRun(view, architecture)) continue;
       largestMiB = Math.max(largestMiB, load.memoryTotalMiB - headroomMiB(load.memoryTotalMiB));
       // Stop early. The first node is usually large enough, so the others need not be checked.

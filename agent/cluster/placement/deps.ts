@@ -12,6 +12,7 @@ export type PlacementMember = Pick<
   evicts?: boolean;
   /** Set if an administrator has drained the node. */
   closed?: object;
+  role?: "node" | "head";
 };
 
 export type PlacementDeps = {
@@ -40,9 +41,9 @@ export type PlacementDeps = {
 };
 
 /** The result of a placement. `why` builds the table for `mexec --why` on demand. `ahead` is set if a job with
- * `wait: "never"` would otherwise wait, and counts the jobs in its queue. */
+ * `wait` would otherwise wait, and counts the jobs in its queue. `reason` says why no node has taken a job from the head. */
 export type Placed =
-  | { kind: "home"; job: RunningJob; why: Explanation }
+  | { kind: "home"; job: RunningJob; reason?: string; why: Explanation }
   | { kind: "node"; member: number; name: string; reservation: number; end: () => void; why: Explanation }
   | { kind: "nowhere"; message: string; ahead?: number; why: Explanation };
 

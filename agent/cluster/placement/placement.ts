@@ -32,6 +32,9 @@ import {
 /** How long a job waits for other nodes before it runs on a busy home node (`#placeOverflow`). */
 const patienceMs = 2000;
 
+/** An agent that has just started gets this long to learn which nodes are alive. */
+const listeningMs = 5000;
+
 /** Selects nodes for jobs submitted here, and handles reservation requests from other members. */
 export class Placement {
   readonly #deps: PlacementDeps;
@@ -42,6 +45,7 @@ export class Placement {
   readonly #view: ClusterView;
   readonly #waiting: WaitingJobs;
   readonly #negotiation: Negotiation;
+  readonly #startedAtMs: number;
   #lastOrder = 0;
   #leaving = false;
   /** Called just before the load is reported, to refresh the resource usage of running jobs. */
@@ -49,6 +53,7 @@ export class Placement {
 
   constructor(deps: PlacementDeps) {
     this.#deps = deps;
+    this.#startedAtMs = deps.nowMs();
     const estimate = this.#reservations.estimate.bind(this.#reservations);
     this.#view = new ClusterView({ ...deps, estimate });
     this.#queued = new QueueAttempts({
@@ -84,7 +89,7 @@ export class Placement {
     const architecture = asked.architecture ?? architectureOfMember(this.#deps.member(this.#deps.own));
     const request = this.#sized({ ...asked, architecture }, options.command);
     if (request.home === "avoid") return await this.#placeOverflow(request, options.signal);
-    if (request.wait === "now") return (await this.#attemptAtOnce(request)).placed;
+    if (request.wait === "now") return await this.#placeNow(request);
     const job = this.#waitingJob(request, options.signal);
     if (request.wait === "never") return await this.#foresee(request, job);
     const ahead = this.#waiting.ahead(job);
@@ -180,6 +185,13 @@ export class Placement {
     return reportOf(counted, { member: member(own), load: load(own, nowMs()), leaving: this.#leaving });
   }
 
+  async #placeNow(request: PlacementRequest): Promise<Placed> {
+    const { placed, passes } = await this.#attemptAtOnce(request);
+    // Without `ahead`, the caller would run the job on the head, although the nodes are only busy.
+    const isBusy = passes !== undefined && this.#leavesHome(request) === "head";
+    return placed.kind === "nowhere" && isBusy ? { ...placed, ahead: 0 } : placed;
+  }
+
   /** Returns what would happen to a job, without giving it a position in any queue. */
   async #foresee(request: PlacementRequest, job: WaitingJob): Promise<Placed> {
     let result = await this.#attempt(request);
@@ -260,14 +272,31 @@ export class Placement {
     return await this.#attempt({ ...request, guess, isUrgent: true, exceeds: isNeeded ? "any" : "default" });
   }
 
-  /** A job that was accepted before its home node was drained starts there only if it can never start elsewhere. */
+  /**
+   * Returns why a job starts on its home node only if it can never start elsewhere. The head has another system than the nodes, so a
+   * choice by load would let the load decide the result. A drained node has accepted the job before its drain.
+   */
+  #leavesHome({ home, nodes, uid, exceeds }: PlacementRequest): PlacementRequest["leavesHome"] {
+    const { own, member, knowsUser } = this.#deps;
+    const { name = "", role, closed } = member(own) ?? {};
+    if (role === "head" && home === "prefer" && knowsUser(uid) && nodes?.includes(name) !== false)
+      return "head";
+    return closed !== undefined && home !== "avoid" && exceeds === undefined ? "draining" : undefined;
+  }
+
   async #attempt(request: PlacementRequest, narrowed = (choice: Choice): Choice => choice): Promise<Attempt> {
-    const { own, member } = this.#deps;
-    if (member(own)?.closed !== undefined && request.home !== "avoid" && request.exceeds === undefined) {
-      const elsewhere = await this.#attemptOnce({ ...request, leavesHome: true }, narrowed);
-      if (elsewhere.placed.kind !== "nowhere" || elsewhere.passes !== undefined) return elsewhere;
-    }
-    return await this.#attemptOnce(request, narrowed);
+    const leavesHome = this.#leavesHome(request);
+    if (leavesHome === undefined) return await this.#attemptOnce(request, narrowed);
+    const elsewhere = await this.#attemptOnce({ ...request, leavesHome }, narrowed);
+    const { placed, choice, answers, passes } = elsewhere;
+    if (placed.kind !== "nowhere" || passes !== undefined) return elsewhere;
+    const isListening = this.#deps.nowMs() - this.#startedAtMs < listeningMs;
+    if (isListening && choice.excluded.some(({ refusal }) => refusal === "unheard"))
+      return { ...elsewhere, passes: "refusals" };
+    const atHome = await this.#attemptOnce(request, narrowed);
+    const hasNodes = answers.size > 0 || choice.excluded.length > 1;
+    if (atHome.placed.kind !== "home" || leavesHome !== "head" || !hasNodes) return atHome;
+    return { ...atHome, placed: { ...atHome.placed, reason: placed.message } };
   }
 
   async #attemptOnce(request: PlacementRequest, narrowed: (choice: Choice) => Choice): Promise<Attempt> {
@@ -334,7 +363,7 @@ export class Placement {
 
   /** A job with `home: "avoid"` needs nothing here, because mpmake limits its local jobs itself. */
   #homeRefusal(request: PlacementRequest): PlacementRefusal | undefined {
-    if (request.leavesHome === true) return "draining";
+    if (request.leavesHome !== undefined) return request.leavesHome;
     const { own, nowMs } = this.#deps;
     const host = request.home === "avoid" ? undefined : this.#host();
     return host && this.#reservations.ownRefusal(askOf(request, own), own, host, nowMs());
@@ -362,7 +391,11 @@ export class Placement {
     const expected = this.#memory.expected(request.uid, command);
     if (expected === undefined) return request;
     const enoughMiB = Math.ceil(expected / mostOfNode);
-    const largestMiB = this.#view.largestRoomMiB(enoughMiB, this.#deps.nowMs(), request);
+    const largest = (scope: PlacementRequest): number =>
+      this.#view.largestRoomMiB(enoughMiB, this.#deps.nowMs(), scope);
+    // An estimate must not send a job to the head.
+    const ofNodesMiB = this.#leavesHome(request) === "head" ? largest({ ...request, leavesHome: "head" }) : 0;
+    const largestMiB = ofNodesMiB > 0 ? ofNodesMiB : largest(request);
     const memoryMiB = Math.min(expected, Math.floor(largestMiB * mostOfNode));
     return { ...request, guess: { memoryMiB, script: queueNumber(`${request.uid} ${command}`) } };
   }

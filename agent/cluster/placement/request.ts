@@ -34,8 +34,8 @@ export type PlacementRequest = {
   holdsOn?: ReadonlySet<number>;
   /** Placement sets this for a job that waits neither for reserved cores nor for what is kept for older jobs. */
   isUrgent?: boolean;
-  /** Placement sets this while it looks for another node than a drained home node. */
-  leavesHome?: boolean;
+  /** Placement sets this while it looks for another machine than a drained home node or the head. */
+  leavesHome?: "draining" | "head";
 };
 
 /**
@@ -70,8 +70,8 @@ export type Ticket = {
 
 /**
  * How placement treats the home node, where the job was submitted. `prefer`: use the home node if it is about as good
- * as the best node. `allow`: treat the home node like any other node. `avoid`: use the home node only if no other node
- * accepts the job, and never queue the job.
+ * as the best node, but the head only if no node can ever run the job. `allow`: treat the home node like any other node,
+ * because the user has named it. `avoid`: use the home node only if no other node accepts the job, and never queue the job.
  */
 export type HomeRule = "prefer" | "allow" | "avoid";
 
@@ -123,7 +123,8 @@ export type PlacementRefusal =
   | "architecture"
   | "small"
   | "cores"
-  | "held";
+  | "held"
+  | "head";
 
 /** The text of each refusal, which follows the node's name in messages. */
 export const refusalText: Readonly<Record<PlacementRefusal, string>> = {
@@ -142,6 +143,7 @@ export const refusalText: Readonly<Record<PlacementRefusal, string>> = {
   small: "has too few cores",
   cores: "does not have enough unreserved cores",
   held: "keeps its free cores or memory for an older job",
+  head: "is the head, which runs only the jobs that no node can run",
 };
 
 /** The refusals that are temporary. A job that gets one of them may wait and try again. */

@@ -151,7 +151,9 @@ export function nowhereText(choice: Choice, answers: Replies): string {
   });
   const reasons = [
     ...refused,
-    ...exclusions(choice).map(({ name, refusal }) => `${name} ${refusalText[refusal]}`),
+    ...exclusions(choice).flatMap(({ name, refusal }) =>
+      refusal === "head" ? [] : `${name} ${refusalText[refusal]}`,
+    ),
   ];
   if (reasons.length === 0) return "no node matches the request";
   const more = reasons.length > 3 ? `, and ${reasons.length - 3} more` : "";

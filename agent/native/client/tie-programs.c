@@ -13,10 +13,14 @@ static bool is_program(const char *path, struct stat *status) { return stat(path
 
 static void tie_content(struct ties *ties, const char *path) {
   char line[FIRST_LINE_BYTES];
-  if (!script_first_line(path, line)) return;
+  if (!script_first_line(path, line)) {
+    tie_libraries(ties, path);
+    return;
+  }
   const bool has_interpreter = strncmp(line, "#!", 2) == 0;
   /* An argument without an interpreter can be a data file that is executable by accident. */
   if (script_is_for_shell(line) && (has_interpreter || !ties->in_guess)) tie_script_file(ties, path, false);
+  else if (has_interpreter) tie_source_file(ties, path);
   if (!has_interpreter || ties->interpreters >= MAX_INTERPRETERS) return;
   ties->interpreters++;
   tie_script(ties, line + 2);
@@ -68,7 +72,7 @@ static enum program_kind tie_program_in_path(struct ties *ties, const char *name
 }
 
 enum program_kind tie_program(struct ties *ties, const char *name) {
-  if (name[0] == '\0' || ties->stay[0] != '\0') return PROGRAM_NONE;
+  if (name[0] == '\0' || ties->script.is_stopped) return PROGRAM_NONE;
   const char *slash = strrchr(name, '/');
   const enum program_kind kind = slash != NULL ? tie_program_at(ties, name) : tie_program_in_path(ties, name);
   if (kind != PROGRAM_NONE && is_listed("make gmake mpmake ninja cargo", slash != NULL ? slash + 1 : name)) ties->uses_jobserver = true;
@@ -90,10 +94,12 @@ static void tie_replacements(struct ties *ties, const char *directory) {
 
 void tie_search_path(struct ties *ties) {
   char directory[PATH_MAX], path[PATH_MAX];
+  ties->may_differ = true;
   for (const char *rest = NULL; script_next_in_path(&ties->script, &rest, directory) && !is_listed("/usr/bin /bin", directory);) {
     if (is_system_directory(directory) || access(directory, X_OK) != 0) continue;
     const bool has_mexec = join_path(directory, "mexec", path) && access(path, X_OK) == 0;
     if (has_mexec || is_listed("/usr/local/bin /usr/local/sbin", directory)) tie_replacements(ties, directory);
     else tie_resolved(ties, TIE_TREE, directory);
   }
+  ties->may_differ = false;
 }

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "../common/interpreters.h"
 #include "environment.h"
 #include "ties.h"
 
@@ -173,6 +174,18 @@ static void take_text(struct ties *ties, const struct command *command, const ch
   ties->in_guess = was_guess;
 }
 
+/* The interpreter can follow any launcher, as in `mpirun python3 fit.py`. */
+static void take_sources(struct ties *ties, const struct script_command *simple) {
+  char path[PATH_MAX];
+  const char *input = NULL;
+  for (const struct redirection *each = simple->redirections; each != NULL; each = each->next)
+    if (each->kind == REDIRECT_INPUT) input = each->text;
+  for (char **each = simple->words; *each != NULL; each++) {
+    const char *source = source_of(each, input);
+    if (source != NULL && script_find(&ties->script, source, path)) tie_source_file(ties, path);
+  }
+}
+
 void tie_script_command(struct script *script, const struct script_command *simple) {
   struct ties *ties = (struct ties *)script;
   struct command command = {.is_read = simple->is_read};
@@ -189,6 +202,7 @@ void tie_script_command(struct script *script, const struct script_command *simp
     if (each->kind == REDIRECT_TEXT) take_text(ties, &command, each->text);
     else if (each->kind == REDIRECT_INPUT && command.wants_file) take_file(ties, &command, each->text);
   }
+  if (command.name != NULL && !is_builtin(command.name)) take_sources(ties, simple);
   /* A shell without -c reads its commands from a file or from standard input. */
   if (command.kind == PROGRAM_SHELL) ties->runs_other = true;
   const bool reads_input = script->depth == 0 && command.kind == PROGRAM_SHELL && command.wants_file && !ties->options->no_stdin;
@@ -210,17 +224,7 @@ void tie_script(struct ties *ties, const char *text) {
 }
 
 void tie_script_file(struct ties *ties, const char *path, bool is_sourced) {
-  const char *source = ties->source;
-  const unsigned guesses = ties->guesses;
-  const bool was_guess = ties->in_guess, was_variable = ties->in_variable, built_paths = ties->builds_paths;
-  ties->source = script_format(&ties->script, "in %s", last_part(path));
-  ties->guesses = 0;
-  ties->in_guess = ties->in_variable = ties->builds_paths = false;
-  ties->runs_other = true;
+  const struct tie_context context = tie_enter_file(ties, path);
   script_read_file(&ties->script, path, is_sourced);
-  ties->source = source;
-  ties->guesses = guesses;
-  ties->in_guess = was_guess;
-  ties->in_variable = was_variable;
-  ties->builds_paths = built_paths;
+  tie_leave_file(ties, context);
 }

@@ -14,7 +14,7 @@
 
 void tie_stay(struct ties *ties, const char *format, ...) {
   if (ties->stay[0] != '\0') return;
-  ties->script.is_stopped = true;
+  if (!ties->is_for_all_nodes) ties->script.is_stopped = true;
   va_list arguments;
   va_start(arguments, format);
   vsnprintf(ties->stay, sizeof ties->stay, format, arguments);
@@ -23,18 +23,55 @@ void tie_stay(struct ties *ties, const char *format, ...) {
   if (ties->source != NULL) snprintf(ties->stay + used, sizeof ties->stay - used, " (%s)", ties->source);
 }
 
+static bool may_differ(const struct ties *ties, enum tie_kind kind, const char *path) {
+  if (kind == TIE_UTILITY || kind == TIE_NO_PROGRAM || ties->may_differ || script_is_of_system(path)) return true;
+  return is_listed("/proc /proc/* /sys /sys/* /dev /dev/*", path) && !is_listed("/dev/shm/*", path);
+}
+
 void tie_add(struct ties *ties, enum tie_kind kind, const char *path) {
   static const char *const kinds[] = {"same", "shared", "tree", "utility", "no-program"};
   struct buffer tie = {0};
+  if (ties->count == MAX_TIES) {
+    tie_stay(ties, "the command names more than %d paths to compare", MAX_TIES);
+    return;
+  }
   json_text(&tie, "kind", kinds[kind]);
   json_text(&tie, "path", path);
   if (ties->source != NULL) json_text(&tie, "source", ties->source);
+  json_flag(&tie, "mayDiffer", ties->is_for_all_nodes && may_differ(ties, kind, path));
   buffer_add(&tie, "},", 2);
   if (ties->count == 0 || memmem(buffer_bytes(&ties->list), ties->list.length, buffer_bytes(&tie), tie.length) == NULL) {
     buffer_add(&ties->list, buffer_bytes(&tie), tie.length);
-    if (++ties->count > MAX_TIES) tie_stay(ties, "the command names more than %d paths to compare", MAX_TIES);
+    ties->count++;
   }
   free(tie.data);
+}
+
+bool tie_is_first_visit(struct ties *ties, const char *name) {
+  struct buffer *visited = &ties->visited;
+  const size_t known = visited->length;
+  buffer_add8(visited, '\0');
+  buffer_add(visited, name, strlen(name) + 1);
+  if (memmem(visited->data, known, visited->data + known, visited->length - known) == NULL) return true;
+  visited->length = known;
+  return false;
+}
+
+struct tie_context tie_enter_file(struct ties *ties, const char *path) {
+  const struct tie_context context = {ties->source, ties->guesses, ties->in_guess, ties->in_variable, ties->builds_paths};
+  ties->source = script_format(&ties->script, "in %s", last_part(path));
+  ties->guesses = 0;
+  ties->in_guess = ties->in_variable = ties->builds_paths = false;
+  ties->runs_other = true;
+  return context;
+}
+
+void tie_leave_file(struct ties *ties, struct tie_context context) {
+  ties->source = context.source;
+  ties->guesses = context.guesses;
+  ties->in_guess = context.in_guess;
+  ties->in_variable = context.in_variable;
+  ties->builds_paths = context.builds_paths;
 }
 
 static void find_ties(struct ties *ties) {
@@ -47,7 +84,9 @@ static void find_ties(struct ties *ties) {
   ties->script.scope.directories[ties->script.scope.directory_count++] = script_keep(&ties->script, strdup(directory));
   if (options->arguments[0] != NULL) {
     /* Without these options, the agent's own check of the working directory suffices. */
+    ties->may_differ = true;
     if (options->directory != NULL || options->best) tie_resolved(ties, TIE_SHARED, directory);
+    ties->may_differ = false;
     tie_command(ties, options->arguments);
     if (ties->script.exceeded != NULL) tie_stay(ties, "the command %s", ties->script.exceeded);
   }
@@ -65,17 +104,22 @@ void ties_add(const struct run_options *options, struct buffer *request) {
     json_number(request, "descriptor", (uint64_t)descriptor);
     return;
   }
+  /* Only the agent can evaluate a range, so it decides whether these ties count. */
+  const bool is_for_all_nodes = options->nodes != NULL && strstr(options->nodes, "all") != NULL;
   /* A migratable job can leave the node that the user has chosen. */
-  if ((options->nodes != NULL && !options->migratable) || options->all || architecture_is_foreign(options->architecture)) return;
-  struct ties ties = {.options = options, .script.on_command = tie_script_command};
+  const bool has_named_nodes = options->nodes != NULL && !is_for_all_nodes && !options->migratable;
+  if (has_named_nodes || options->all || architecture_is_foreign(options->architecture)) return;
+  struct ties ties = {.options = options, .is_for_all_nodes = is_for_all_nodes, .script.on_command = tie_script_command};
   ties.script.environment = options->environment != NULL ? options->environment : environ;
   find_ties(&ties);
   if (ties.stay[0] != '\0') json_text(request, "stay", ties.stay);
-  else if (ties.count > 0) {
+  if (ties.count > 0 && (ties.stay[0] == '\0' || is_for_all_nodes)) {
     buffer_add(request, ",\"ties\":[", 9);
     buffer_add(request, buffer_bytes(&ties.list), ties.list.length - 1);
     buffer_add8(request, ']');
   }
   script_reset(&ties.script);
   free(ties.list.data);
+  free(ties.visited.data);
+  free(ties.loader_cache.data);
 }

@@ -28,11 +28,15 @@ struct ties {
   bool runs_other;         /* a program may start others that the command does not name */
   bool uses_jobserver;
   bool builds_paths;       /* the text is only the start of other paths, as in ROOT=/opt/tool */
+  bool is_for_all_nodes;   /* the range may be `all`, which accepts the system of the nodes, but no other files than this machine's */
+  bool may_differ;         /* with that range, the path is the node's own, as one is that this machine lacks */
   unsigned interpreters;   /* that are nested */
   unsigned guesses;        /* arguments that have been looked up in PATH because they may be programs */
   char shared_parent[PATH_MAX]; /* the directory of the last file that must be shared */
   struct buffer list;      /* JSON objects, each followed by a comma */
   unsigned count;
+  struct buffer visited;   /* the names of the scripts and libraries that have been examined, each between two NUL bytes */
+  struct buffer loader_cache;
   char stay[512];          /* why the command cannot leave; empty if it may */
 };
 
@@ -40,6 +44,17 @@ struct ties {
 void tie_add(struct ties *ties, enum tie_kind kind, const char *path);
 /* Keeps the command on this machine. The first reason is reported. */
 void tie_stay(struct ties *ties, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Returns true only in the first call with this name. */
+bool tie_is_first_visit(struct ties *ties, const char *name);
+
+/* What the examination of a script must not change for its caller. */
+struct tie_context {
+  const char *source;
+  unsigned guesses;
+  bool in_guess, in_variable, builds_paths;
+};
+struct tie_context tie_enter_file(struct ties *ties, const char *path);
+void tie_leave_file(struct ties *ties, struct tie_context context);
 
 /* tie-paths.c */
 /* Examines a text that may be the path of a file that the command reads, writes or creates. */
@@ -53,6 +68,14 @@ void tie_resolved(struct ties *ties, enum tie_kind kind, const char *path);
 enum program_kind tie_program(struct ties *ties, const char *name);
 /* Examines the directories in PATH that can replace the system's programs. */
 void tie_search_path(struct ties *ties);
+
+/* tie-libraries.c */
+/* Examines the shared libraries that the loader of this machine would give to a program. */
+void tie_libraries(struct ties *ties, const char *program);
+
+/* tie-sources.c */
+/* Examines the absolute paths that a script in another language than the shell's has in quotes. */
+void tie_source_file(struct ties *ties, const char *path);
 
 /* tie-words.c */
 void tie_command(struct ties *ties, char **words);

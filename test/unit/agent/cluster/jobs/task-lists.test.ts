@@ -15,23 +15,28 @@ const live = [
 ];
 
 /** Every machine has 8 cores. */
-function capacity(options: Record<string, unknown>, directory = "/shared"): number | string {
+function capacity(
+  options: Record<string, unknown>,
+  directory = "/shared",
+  hasRunHere = false,
+): number | string {
   const request = parseRunRequest({ ...options, task: true });
   assert.ok(!("errors" in request));
   const result = capacitiesOf(
-    { request, uid: 1000, directory },
+    { request, uid: 1000, directory, id: "head:1" },
     {
       known: () => ({ home: "head", live, all: [...live, down] }),
       load: () => ({ state: "alive", cores: 8 }) as KnownLoad,
       isShared: (path) => path === "/shared",
+      hasRunHere: () => hasRunHere,
     },
   );
   return result instanceof Map ? result.values().reduce((sum, tasks) => sum + tasks, 0) : result.message;
 }
 
-test("a list counts the cores of the home node, and of the nodes that accept its tasks", () => {
-  assert.equal(capacity({}), 8 + 8 + 3);
-  assert.equal(capacity({ cores: 4 }), 2 + 2 + 2);
+test("a list counts the cores of the nodes that accept its tasks", () => {
+  assert.equal(capacity({}), 8 + 3);
+  assert.equal(capacity({ cores: 4 }), 2 + 2);
   assert.equal(
     capacity({ cores: 9 }),
     "no node can accept the job: it needs 9 cores, and the largest machine that may run it has 8",
@@ -40,9 +45,9 @@ test("a list counts the cores of the home node, and of the nodes that accept its
   assert.equal(capacity({ nodes: "n003" }), 0);
 });
 
-test("the head does not count for migratable tasks, unless they can run nowhere else", () => {
-  assert.equal(capacity({ migratable: true }), 8 + 3);
-  assert.equal(capacity({ migratable: true }, "/tmp"), 8);
+test("the head counts only if it is named, or once a task has run there", () => {
+  assert.equal(capacity({ nodes: "head,all" }), 8 + 8 + 3);
+  assert.equal(capacity({}, "/shared", true), 8 + 8 + 3);
 });
 
 test("only the home node counts in a directory that is not shared, unless nodes are named", () => {

@@ -16,6 +16,8 @@ export class Rack {
   readonly asked: number[] = [];
   /** The number of times that a node's load has been looked up. */
   looks = 0;
+  /** The members whose load is unknown. */
+  readonly unheard = new Set<number>();
   readonly unreachable = new Set<number>();
   readonly clockOffsetsMs = new Map<number, number>();
   readonly #sleepers: (() => void)[] = [];
@@ -64,7 +66,7 @@ export class Rack {
       own,
       members: () => this.members,
       member: (id) => this.members[id - 1],
-      load: (id) => this.#load(id),
+      load: (id) => (this.unheard.has(id) ? undefined : this.#load(id)),
       // The sample is not random: it always contains the nodes with the lowest IDs.
       some: (count) =>
         this.members

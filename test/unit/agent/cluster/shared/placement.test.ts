@@ -32,6 +32,8 @@ function cluster(others: (string[] | "refuses")[]) {
   // Selects the first permitted node, and the home node last.
   const first: Placer = async ({ nodes }) => {
     const chosen = members.slice(1).find(({ name }) => nodes?.includes(name) ?? true);
+    if (chosen === undefined && nodes?.includes("down"))
+      return { kind: "nowhere", message: "", why: () => [] };
     return chosen === undefined
       ? { kind: "home", place: { usedMiB: 0, end: () => undefined }, why: () => [] }
       : {
@@ -50,6 +52,7 @@ function cluster(others: (string[] | "refuses")[]) {
     shared,
     comparison,
     allMembers: () => members,
+    load: () => undefined,
   });
   const nodeFor = async (path: string, nodes?: string[]): Promise<string> => {
     const placed = await place(
@@ -86,6 +89,7 @@ test("among the nodes that the user selects, those with the directory come first
   const { nodeFor } = cluster([[], ["/home"]]);
   assert.equal(await nodeFor("/home/ada", ["n002", "n003"]), "n003");
   assert.equal(await nodeFor("/home/ada", ["n002"]), "n002");
+  assert.equal(await nodeFor("/home/ada", ["n002", "down"]), "n002");
 });
 
 test("the search ends in a large cluster in which no node has the directory", async () => {
