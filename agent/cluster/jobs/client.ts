@@ -1,31 +1,59 @@
 /** The home agent's side of a connection from mexec. */
-import { frame } from "../local/frames.ts";
+import { bootClockMs } from "../gossip/clock.ts";
+import { frame, twoTexts } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { refuse } from "../local/server.ts";
 import type { PlacementRequest } from "../placement/request.ts";
 import { isForJob } from "./host.ts";
-import type { JobAccount } from "./job-account.ts";
+import { isAccepted } from "./job-state.ts";
 import { answerQuestion, forecastOf } from "./question.ts";
 import type { RunRequest } from "./run-request.ts";
 import type { JobListener, JobPort } from "./job-port.ts";
-import type { Place } from "./sending.ts";
+import type { JobWords, Place, StartedPlace } from "./sending.ts";
+import type { SubmittedJob } from "./submitted-job.ts";
 
 /** The mexec process that has submitted a job. `signal` aborts when its connection closes. */
 export type Client = { connection: LocalConnection; signal: AbortSignal };
 
 export type FollowedJob = {
   node: string;
-  account: JobAccount;
+  place: StartedPlace;
   /** Resolves with undefined after it has reported the job as lost. */
   start: (listener: JobListener) => Promise<JobPort | undefined>;
-  /** Whether the job is placed again after this error. */
-  isRetried: (message: string) => boolean;
+  /** The job is not placed again if it fails to reach this node, unless it has been accepted. */
+  isLastTry: boolean;
+  retries: boolean;
 };
 
-/** Starts a job and connects it to the client. Resolves when it has started; frames pass by themselves from then on. */
-export async function followJob({ connection, signal }: Client, job: FollowedJob): Promise<"done" | "again"> {
-  const { promise, resolve } = Promise.withResolvers<"done" | "again">();
-  const { detached } = job.account.options;
+/** An accepted job that keeps failing to reach its nodes pauses this long. */
+const resendMs = 1000;
+
+/**
+ * Starts a job and connects it to the client. Resolves when it has started; frames pass by themselves from then on.
+ * The result is `again` if the job needs another place.
+ */
+export async function followJob(
+  client: Client,
+  job: JobWords,
+  followed: FollowedJob,
+): Promise<"done" | "again"> {
+  const { submitted } = job;
+  const { node, place, isLastTry } = followed;
+  if (!submitted.depart(node, place.kind === "node" ? place.reservation : 0)) releasePlace(place);
+  else if ((await relay(client, job, followed)) === "done") return "done";
+  if (isLastTry && isAccepted(submitted.state))
+    await new Promise((resolve) => void setTimeout(resolve, resendMs));
+  await submitted.pause("");
+  return (await needsPlace(client, submitted)) ? "again" : "done";
+}
+
+/** The result is `unsettled` if the job has not started, and the client has not been told. */
+async function relay(
+  { connection, signal }: Client,
+  { submitted, timeoutMs, spec }: JobWords,
+  followed: FollowedJob,
+): Promise<"done" | "unsettled"> {
+  const { promise, resolve } = Promise.withResolvers<"done" | "unsettled">();
   const running: { port?: JobPort | undefined } = {};
   // These frames have arrived before the job has a port.
   const early: [number, Buffer][] = [];
@@ -34,29 +62,71 @@ export async function followJob({ connection, signal }: Client, job: FollowedJob
     if (running.port === undefined) early.push([type, payload]);
     else running.port.send(type, payload);
   };
-  signal.addEventListener("abort", () => {
-    if (detached !== true) running.port?.kill();
+  const leave = (): void => {
+    if (!spec.detached) running.port?.kill();
     resolve("done");
-  });
-  running.port = await job.account.follow(job.node, job.start, {
-    frame: (type, payload) => {
-      if (type === frame.started) resolve("done");
-      connection.send(type, payload);
-      if (type === frame.exit || type === frame.error) connection.hangUp();
+  };
+  signal.addEventListener("abort", leave);
+  running.port = await submitted.runs.follow(
+    { ...followed, timeoutMs, tty: spec.tty },
+    {
+      frame: (type, payload) => {
+        if (type === frame.started) resolve("done");
+        connection.send(type, payload);
+        if (type === frame.exit || type === frame.error) {
+          finish(connection, submitted);
+          resolve("done");
+        }
+      },
+      lost: ({ message, node = followed.node }) => {
+        signal.removeEventListener("abort", leave);
+        if (["waiting", "unconfirmed", "cancelled"].includes(submitted.state.is)) return resolve("unsettled");
+        connection.send(frame.lost, Buffer.from(`${node}\0${message}`));
+        connection.hangUp();
+        resolve("done");
+      },
     },
-    lost: (message, node = job.node) => {
-      if (job.isRetried(message) && !signal.aborted) {
-        resolve("again");
-        return;
-      }
-      connection.send(frame.lost, Buffer.from(`${node}\0${message}`));
-      connection.hangUp();
-      resolve("done");
-    },
-  });
-  if (signal.aborted && detached !== true) running.port?.kill();
+  );
+  if (signal.aborted) leave();
   for (const [type, payload] of early) running.port?.send(type, payload);
   return await promise;
+}
+
+/** Closes the connection, unless the client must still write the output of a job that has succeeded. It then closes it itself. */
+export function finish(connection: LocalConnection, job: SubmittedJob): void {
+  if (job.state.is !== "delivering") connection.hangUp();
+}
+
+/** Waits until it is known whether the job has reached a node. Returns true if it needs a place, and otherwise answers the client. */
+export async function needsPlace({ connection, signal }: Client, job: SubmittedJob): Promise<boolean> {
+  await job.until(({ is }) => is !== "sent" && is !== "unconfirmed");
+  const { state } = job;
+  if (signal.aborted) return false;
+  if (state.is === "waiting") return true;
+  const reason = "end" in state ? (state.end.reason ?? "") : "the job has been submitted already";
+  if (state.is === "handed-over") connection.send(frame.started, twoTexts(job.origin.id, state.node));
+  else if (state.is !== "ended") connection.send(frame.error, reason);
+  else {
+    // After an error, the client would write in the job's output that it has not started.
+    connection.send(frame.note, `mexec: ${reason}\n`);
+    connection.send(frame.done, Uint8Array.of(255));
+  }
+  connection.hangUp();
+  return false;
+}
+
+/** Handles a placement that has found no node. Returns true after a pause if the job goes on waiting, and otherwise refuses it. */
+export async function awaitNodes(
+  client: Client,
+  job: SubmittedJob,
+  { uid, nodes, architecture, cores, memoryMiB }: PlacementRequest,
+  { message: reason, isAway = false }: Place & { kind: "nowhere" },
+): Promise<boolean> {
+  const { id, kind } = job.origin;
+  job.dispatch({ kind: "nowhere", reason, isAway, nowMs: bootClockMs() });
+  // An attached job has a time limit of its own, and so must not stand behind a detached one.
+  await job.pause(kind === "detached" ? JSON.stringify([uid, nodes, architecture, cores, memoryMiB]) : id);
+  return await needsPlace(client, job);
 }
 
 export function placementRequest(

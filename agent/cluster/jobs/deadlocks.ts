@@ -1,4 +1,5 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
+import { isWaiting } from "./job-state.ts";
 import { type Filter, neededByPipes } from "./pipelines.ts";
 import {
   allPids,
@@ -56,7 +57,7 @@ export class DeadlockGuard {
     const all = this.#jobs();
     if (!all.some(isStalled)) return;
     const atHome = new Map(
-      all.flatMap((job) => (job.role === "command" ? [[job.origin.process?.pid, job] as const] : [])),
+      all.flatMap((job) => (job.state.is === "here" ? [[job.origin.process?.pid, job] as const] : [])),
     );
     const jobs = all.flatMap((job) => {
       if (!this.#relations.has(job)) this.#relations.set(job, relationsOf(job, atHome));
@@ -67,7 +68,7 @@ export class DeadlockGuard {
     lendSlots(jobs);
     if (jobs.some(({ job, relations }) => isActive(job) && hasPipes(relations))) {
       const piped = jobs.map(({ job, relations }) => ({ ...relations, job, isRunning: isActive(job) }));
-      for (const { job } of neededByPipes(piped, this.#filters)) job.markNeeded();
+      for (const { job } of neededByPipes(piped, this.#filters)) job.ticket.markNeeded();
       if (!this.#isSearching) void this.#searchFilters();
     }
     this.#restMs = Math.max(intervalMs.check, restFactor * (cpuMs() - beganMs));
@@ -109,7 +110,7 @@ function cpuMs(): number {
 }
 
 function isStalled(job: SubmittedJob): boolean {
-  return job.waiting > 0 && !job.isNeeded;
+  return isWaiting(job.state) && !job.ticket.isNeeded;
 }
 
 function isActive(job: SubmittedJob): boolean {
@@ -124,10 +125,12 @@ function hasPipes({ reads, writes }: PipeEnds): boolean {
 function lendSlots(jobs: readonly { job: SubmittedJob; relations: Relations }[]): void {
   // A detached job can outlive its parent, which then waits for nothing, and whose control group is used for another job.
   const nested = jobs.flatMap(({ job, relations: { parent } }) =>
-    parent !== undefined && (!job.origin.detached || isAlive(parent.top)) ? { job, key: parent.key } : [],
+    parent !== undefined && (job.origin.kind !== "detached" || isAlive(parent.top))
+      ? { job, key: parent.key }
+      : [],
   );
   for (const family of Map.groupBy(nested, ({ key }) => key).values())
-    if (family.every(({ job }) => isStalled(job))) family[0]?.job.markNeeded();
+    if (family.every(({ job }) => isStalled(job))) family[0]?.job.ticket.markNeeded();
 }
 
 function relationsOf(
@@ -139,7 +142,7 @@ function relationsOf(
   if (process === undefined || process.start !== known?.start) return undefined;
   const ancestors = ancestorsOf(process);
   return {
-    ...(job.origin.detached ? { reads: [], writes: [] } : pipesOfJob(process.pid)),
+    ...(job.origin.kind === "detached" ? { reads: [], writes: [] } : pipesOfJob(process.pid)),
     ancestors: ancestors.map(({ pid }) => pid),
     session: process.session,
     parent: parentOf(job, [process, ...ancestors], atHome),

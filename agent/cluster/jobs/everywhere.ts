@@ -1,17 +1,18 @@
 import { foldNames } from "../../../common/fold-names.ts";
 import { foldOutputs, OutputCollector } from "../../../common/fold-outputs.ts";
+import { bootClockMs } from "../gossip/clock.ts";
 import { decodeExit, frame } from "../local/frames.ts";
-import type { LocalConnection } from "../local/native.ts";
 import type { JobEnd } from "../records/ledger.ts";
-import { releasePlace, refuseOnFailure, placementRequest } from "./client.ts";
+import { type Client, finish, releasePlace, refuseOnFailure, placementRequest } from "./client.ts";
 import type { JobHome } from "./home.ts";
-import type { JobAccount } from "./job-account.ts";
 import { signalName } from "./job-end.ts";
+import type { JobState } from "./job-state.ts";
 import { localeWarning } from "./locales.ts";
 import type { Placer } from "./placer.ts";
 import { answerQuestion, forecastOf } from "./question.ts";
 import type { JobListener, JobPort } from "./job-port.ts";
 import type { JobWords, Place } from "./sending.ts";
+import { hasAnyRun } from "./run-machine.ts";
 import type { RunRequest } from "./run-request.ts";
 import type { Selection } from "./selection.ts";
 
@@ -38,24 +39,22 @@ type Said = {
 export async function runEverywhere(
   home: JobHome,
   place: Placer,
-  connection: LocalConnection,
+  { connection, signal }: Client,
   { request, selection, job }: { request: RunRequest; selection: Selection; job: JobWords },
 ): Promise<void> {
-  const controller = new AbortController();
+  const { submitted, timeoutMs } = job;
   const ports = new Set<JobPort>();
   const directory = { path: job.spec.directory, required: false };
   const room = { left: totalLimit };
   const otherLocales: { difference: string; node: string }[] = [];
   const warn = (difference: string, node: string): void => void otherLocales.push({ difference, node });
   const locales = request.locales && { locales: { ...request.locales, warn } };
-  connection.onClose = () => {
-    controller.abort();
+  signal.addEventListener("abort", () => {
     for (const port of ports) port.kill();
-  };
+  });
   connection.onFrame = (type, payload) => {
     if (type === frame.signal) for (const port of ports) port.send(type, payload);
   };
-  const { signal } = controller;
   const placeOn = (name: string): Promise<Place> =>
     place(placementRequest({ ...request, ...locales, best: true }, [name], job.owner.uid), {
       signal,
@@ -90,9 +89,16 @@ export async function runEverywhere(
     if (where.kind === "nowhere") {
       said.errors.add(Buffer.from(`mexec: ${where.message}\n`));
       said.failure = "skipped";
+      submitted.dispatch({
+        kind: "nowhere",
+        node: name,
+        reason: where.message,
+        isAway: false,
+        nowMs: bootClockMs(),
+      });
       return said;
     }
-    if (controller.signal.aborted) {
+    if (signal.aborted || !submitted.depart(name, where.kind === "node" ? where.reservation : 0)) {
       releasePlace(where);
       return said;
     }
@@ -100,11 +106,12 @@ export async function runEverywhere(
     // A job at home says that it has started before it is there.
     const running: { port?: JobPort | undefined } = {};
     const start = (listener: JobListener): Promise<JobPort | undefined> => home.start(where, job, listener);
-    running.port = await job.account.follow(name, start, {
+    const run = { node: name, start, timeoutMs, tty: job.spec.tty, isLastTry: true, retries: false };
+    running.port = await submitted.runs.follow(run, {
       frame: (type, payload) => {
         if (keep(said, type, payload, running.port)) resolve(said);
       },
-      lost: (message) => {
+      lost: ({ message }) => {
         said.errors.add(Buffer.from(`mexec: ${message}\n`));
         said.failure = "lost the job";
         resolve(said);
@@ -112,10 +119,11 @@ export async function runEverywhere(
     });
     if (running.port !== undefined) {
       ports.add(running.port);
-      if (controller.signal.aborted) running.port.kill();
+      if (signal.aborted) running.port.kill();
     }
     return await promise;
   };
+  submitted.dispatch({ kind: "spread", nodes: selection.names ?? [] });
   const all = await refuseOnFailure(Promise.all((selection.names ?? []).map(one)), { connection, signal });
   if (all === undefined) return;
   connection.send(frame.text, foldOutputs(all.map(({ name, out }) => out.outputOf(name))));
@@ -130,9 +138,9 @@ export async function runEverywhere(
     connection.send(frame.note, localeWarning(difference, foldNames(nodes.map(({ node }) => node))));
   connection.send(frame.note, `${errors}${summaryOf(results)}`);
   const status = Math.max(0, ...results.map((each) => each.status));
-  job.account.end(wholeEnd(job.account, status, results));
+  submitted.dispatch({ kind: "finished", end: wholeEnd(submitted.state, status, results) });
   connection.send(frame.done, Uint8Array.of(status));
-  connection.hangUp();
+  finish(connection, submitted);
 }
 
 /** Returns one line for each kind of failure, with the nodes that had it. */
@@ -145,15 +153,17 @@ function summaryOf(results: readonly Pick<Said, "name" | "failure">[]): string {
 
 /** A failure on any node is that of the whole job. Its status is the one with which mexec exits. */
 function wholeEnd(
-  { pending, hasStarted }: JobAccount,
+  state: JobState,
   status: number,
   results: readonly Pick<Said, "name" | "failure">[],
 ): JobEnd {
   const reason = summaryOf(results).replaceAll("mexec: ", "").trim().replaceAll("\n", "; ");
   const explained = reason === "" ? {} : { reason };
-  if (!hasStarted) return { outcome: "not-started", status, ...explained };
-  const isOrdinary = pending === undefined || ["exited", "not-started"].includes(pending.outcome);
-  return { ...(isOrdinary ? { outcome: "exited", status } : pending), ...explained };
+  const runs = state.is === "all" ? state.runs : [];
+  const ends = runs.flatMap((run) => (run.is === "ended" ? run.end : []));
+  const unusual = ends.findLast(({ outcome }) => outcome !== "exited" && outcome !== "not-started");
+  const outcome = hasAnyRun(runs) ? "exited" : "not-started";
+  return { ...(unusual ?? { outcome, status }), endedAtMs: bootClockMs(), ...explained };
 }
 
 /** True when it was the last. */

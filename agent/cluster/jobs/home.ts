@@ -7,26 +7,29 @@ import { answer, type LocalRequest, refuse } from "../local/server.ts";
 import type { Peers } from "../peers/channel.ts";
 import {
   abortOnClose,
+  awaitNodes,
   type Client,
   explain,
   type FollowedJob,
   followJob,
+  needsPlace,
   releasePlace,
   refuseOnFailure,
   placementRequest,
 } from "./client.ts";
-import { type JobHost, noPlace } from "./host.ts";
+import type { JobHost } from "./host.ts";
+import { isAccepted } from "./job-state.ts";
 import { localesOf, localeWarning } from "./locales.ts";
-import type { OutOfSight } from "./lost-lines.ts";
 import { MemberRangeError } from "./member-range.ts";
 import type { LazyMigration } from "./migration.ts";
 import type { Placer } from "./placer.ts";
 import { decodeProcessSpec, type ProcessSpec, withVariable } from "./process-spec.ts";
 import type { JobListener, JobPort } from "./job-port.ts";
-import { type JobWords, type Place, sendJob, type StartedPlace } from "./sending.ts";
+import { factsOf, type JobWords, type Place, sendJob, type StartedPlace } from "./sending.ts";
 import { scriptName } from "./script-name.ts";
 import { type Selection, selectMembers } from "./selection.ts";
 import { parseRunRequest, type RunRequest } from "./run-request.ts";
+import type { SubmittedJob } from "./submitted-job.ts";
 import type { SubmittedJobs } from "./submitted.ts";
 import { tiesOf } from "./ties.ts";
 
@@ -44,8 +47,6 @@ export type HomeDeps = {
   /** Returns true if other nodes may have this directory too. */
   isShared: (directory: string) => boolean;
   submitted: SubmittedJobs;
-  /** Is called for a detached job whose node has stopped responding. */
-  onOutOfSight?: (job: OutOfSight) => void;
   migration: LazyMigration;
 };
 
@@ -64,7 +65,7 @@ export class JobHome {
   run(
     connection: LocalConnection,
     words: LocalRequest,
-    all: (request: RunRequest, selection: Selection, job: JobWords) => void,
+    all: (client: Client, request: RunRequest, selection: Selection, job: JobWords) => void,
   ): void {
     const parsed = parseRunRequest(words);
     if ("errors" in parsed) {
@@ -90,16 +91,18 @@ export class JobHome {
       connection.onFrame = () => undefined;
       try {
         const spec = decodeProcessSpec(bytes);
-        const job = this.#register(connection, request, spec, bytes);
+        const client = { connection, signal: abortOnClose(connection) };
+        const job = this.#register(client, request, spec, bytes);
         if (job === undefined) return;
-        if (request.all) all(request, selection, job);
-        else if (request.migratable)
-          void answer(
-            () => this.#deps.migration.load().submit(connection, request, selection, job),
-            connection,
-            words,
-          );
-        else void this.#submit(connection, request, selection, job);
+        const submit = async (): Promise<void> => {
+          // The job of a client that has connected again may be on its way to a node, or have been stopped.
+          if (job.submitted.state.is !== "waiting" && !(await needsPlace(client, job.submitted))) return;
+          if (request.all) all(client, request, selection, job);
+          else if (request.migratable)
+            await this.#deps.migration.load().submit(client, request, selection, job);
+          else await this.#submit(client, request, selection, job);
+        };
+        void answer(submit, connection, words);
       } catch (error) {
         if (!(error instanceof FrameError)) throw error;
         refuse(connection, error.message);
@@ -110,13 +113,14 @@ export class JobHome {
   /** Sends a job to the place that it got. Undefined: the listener has been told that it is lost. */
   async start(place: StartedPlace, job: JobWords, listener: JobListener): Promise<JobPort | undefined> {
     const { host, node } = this.#deps;
-    const { owner, spec, bytes, account } = job;
+    const { owner, spec, bytes } = job;
     if (place.kind === "home")
       return host.start(
-        { owner, spec, bytes, home: node(), facts: account.facts() },
+        { owner, spec, bytes, home: node(), facts: factsOf(job) },
         place.place,
         (type, payload) => {
-          if (type === frame.lost) listener.lost(Buffer.from(payload).toString());
+          if (type === frame.lost)
+            listener.lost({ code: "broken", message: Buffer.from(payload).toString() });
           else listener.frame(type, payload);
         },
       );
@@ -124,50 +128,38 @@ export class JobHome {
       return await sendJob(this.#deps.peers, place, job, listener);
     } catch (error) {
       place.end();
-      listener.lost(messageOf(error));
+      listener.lost({ code: "unreachable", message: messageOf(error) });
       return undefined;
     }
   }
 
   /** Gives the job its ID and its ticket. Returns undefined if the job needs no placement, after it has answered the client. */
-  #register(
-    connection: LocalConnection,
-    request: RunRequest,
-    spec: ProcessSpec,
-    bytes: Uint8Array,
-  ): JobWords | undefined {
-    const { submitted, onOutOfSight } = this.#deps;
-    const { verbose, terminal, all, migratable, timeoutMs, partOf } = request;
-    const { command, directory, detached, tty, output } = spec;
-    const owner = connection.caller;
+  #register(client: Client, request: RunRequest, spec: ProcessSpec, bytes: Uint8Array): JobWords | undefined {
+    const { submitted } = this.#deps;
+    const { connection } = client;
+    const { verbose, terminal, timeoutMs, partOf } = request;
+    const { command, directory, detached, output } = spec;
+    const words = { owner: connection.caller, spec, bytes, timeoutMs };
     if (request.recipe || request.why)
-      return { owner, spec, bytes, account: submitted.untrackedAccount(connection, partOf) };
+      return { ...words, submitted: submitted.untracked(connection, partOf) };
     const known = request.resumes === true ? submitted.resume(connection) : undefined;
     if (request.resumes === true && detached && known === undefined) {
-      // The job has been sent to a node, and must not run twice.
+      // The job has been handed to a node or has ended, and must not run twice.
       connection.send(frame.done, Uint8Array.of(0));
       connection.hangUp();
       return undefined;
     }
-    const options = { detached, tty, all, migratable, timeoutMs };
-    request.ticket =
-      known ??
-      submitted.create(connection, {
-        ...options,
-        command,
-        directory,
-        wantsNotices: verbose || terminal,
-        ...(request.task === true && { part: { of: partOf } }),
-      });
-    const { account, role, cancelled } = request.ticket;
-    if (cancelled !== undefined) refuse(connection, cancelled.reason ?? "");
+    const kind = request.task === true ? "part" : detached ? "detached" : "attached";
+    const submission = { command, directory, isInBackground: detached, ...(kind === "part" && { partOf }) };
+    const job = known ?? submitted.create(connection, { ...submission, kind });
+    if (job === undefined) return undefined;
+    request.ticket = job.ticket;
+    submitted.attach(job, client, verbose || terminal, output);
+    if (job.state.is !== "here")
+      return { ...words, bytes: withVariable(bytes, `MEXEC_JOB=${job.origin.recordId}`), submitted: job };
     // The previous agent has chosen this machine, and was killed before the client learned of it.
-    else if (role === "command") this.#goHome(connection, request, undefined, "");
-    if (cancelled !== undefined || role === "command") return undefined;
-    Object.assign(account.options, options);
-    account.isRetried = request.retries === true;
-    if (output !== undefined) account.onOutOfSight = () => onOutOfSight?.({ id: account.id, owner, output });
-    return { owner, spec, bytes: withVariable(bytes, `MEXEC_JOB=${account.recordId}`), account };
+    this.#goHome(connection, job, undefined, "");
+    return undefined;
   }
 
   /** Returns undefined after it has refused the request. */
@@ -185,18 +177,18 @@ export class JobHome {
   }
 
   async #submit(
-    connection: LocalConnection,
+    client: Client,
     request: RunRequest,
     { names, runsAtHome }: Selection,
     job: JobWords,
   ): Promise<void> {
     const { isShared, node } = this.#deps;
     const { directory, command } = job.spec;
-    const signal = abortOnClose(connection);
+    const { connection, signal } = client;
     // The machines that a list avoids are no choice of the user.
     const mayStay = (names === null || (request.task === true && request.nodes === undefined)) && runsAtHome;
     if (mayStay && !request.best && !isShared(directory)) {
-      await this.#stay({ connection, signal }, request, `${directory} is not shared with other nodes`);
+      await this.#stay(client, request, job.submitted, `${directory} is not shared with other nodes`);
       return;
     }
     const wanted = placementRequest(request, names, job.owner.uid);
@@ -211,7 +203,7 @@ export class JobHome {
         command: name,
         directory: { path: directory, required: request.nodes === undefined && runsAtHome && !request.best },
       };
-      const place = await refuseOnFailure(this.#deps.place(wanted, options), { connection, signal });
+      const place = await refuseOnFailure(this.#deps.place(wanted, options), client);
       if (place === undefined) return;
       if (signal.aborted) {
         releasePlace(place);
@@ -220,63 +212,70 @@ export class JobHome {
       // Without --memory or --cores, only a guess of the job's size can have excluded the home node.
       const fallsBack = request.recipe || (mayStay && !declaresSize(request));
       if (place.kind === "nowhere" && place.ahead === undefined && fallsBack)
-        return await this.#stay({ connection, signal }, request, place.message);
+        return await this.#stay(client, request, job.submitted, place.message);
       if (request.why) return explain(connection, request, place, node());
-      if (place.kind === "nowhere") return refuse(connection, place.message);
+      if (place.kind === "nowhere") {
+        if (await awaitNodes(client, job.submitted, wanted, place)) continue;
+        return;
+      }
       if (place.kind === "home") {
         // A list reports only the reasons that keep its tasks from other nodes.
         const best = request.task === true ? "" : `${node()} is the best node for this job`;
-        this.#goHome(connection, request, place, place.reason ?? best);
+        this.#goHome(connection, job.submitted, place, place.reason ?? best);
         return;
       }
       const followed: FollowedJob = {
         node: place.name,
-        account: job.account,
+        place,
         start: (listener) => this.start(place, learning, listener),
-        isRetried: (message) => message.includes(noPlace) && tried < placesTried,
+        isLastTry: tried >= placesTried,
+        retries: request.retries === true,
       };
-      if ((await followJob({ connection, signal }, followed)) === "done") return;
+      if ((await followJob(client, job, followed)) === "done") return;
     }
   }
 
   /** Runs a job at home as soon as a slot is free there. */
-  async #stay(client: Client, request: RunRequest, reason: string): Promise<void> {
+  async #stay(client: Client, request: RunRequest, job: SubmittedJob, reason: string): Promise<void> {
     const { connection, signal } = client;
-    if (request.recipe) return this.#goHome(connection, request, undefined, reason);
+    if (request.recipe) return this.#goHome(connection, job, undefined, reason);
     const { ties: _, ...wanted } = placementRequest(request, [this.#deps.node()], connection.caller.uid);
-    const place = await refuseOnFailure(this.#deps.place(wanted, { signal }), client);
-    if (place === undefined) return;
-    if (signal.aborted) releasePlace(place);
-    else if (request.why) {
-      const why = (width?: number): string[] => [`must run on the home node: ${reason}`, ...place.why(width)];
-      explain(connection, request, { ...place, why }, this.#deps.node());
-    } else if (place.kind === "nowhere" && declaresSize(request))
-      refuse(connection, `${place.message}; ${reason}`);
-    else this.#goHome(connection, request, place, reason);
+    for (;;) {
+      const place = await refuseOnFailure(this.#deps.place(wanted, { signal }), client);
+      if (place === undefined) return;
+      if (signal.aborted) return releasePlace(place);
+      if (request.why) {
+        const why = (width?: number): string[] => [
+          `must run on the home node: ${reason}`,
+          ...place.why(width),
+        ];
+        return explain(connection, request, { ...place, why }, this.#deps.node());
+      }
+      // The waiting jobs of the previous agent must not all start before this one has measured its load.
+      if (place.kind !== "nowhere" || !(declaresSize(request) || isAccepted(job.state)))
+        return this.#goHome(connection, job, place, reason);
+      if (!(await awaitNodes(client, job, wanted, { ...place, message: `${place.message}; ${reason}` })))
+        return;
+    }
   }
 
   /** Lets the client run the job. There is no slot for it if the agent has not measured its own load yet. */
-  #goHome(
-    connection: LocalConnection,
-    { ticket }: RunRequest,
-    place: Place | undefined,
-    reason: string,
-  ): void {
+  #goHome(connection: LocalConnection, job: SubmittedJob, place: Place | undefined, reason: string): void {
     const { submitted } = this.#deps;
-    if (ticket !== undefined) {
-      if (ticket.role === "client")
-        submitted.runAtHome(ticket, place?.kind === "home" ? place.place : undefined);
-      connection.send(frame.home, twoTexts(reason, ticket.account.id));
-      connection.onFrame = (_type, bytes) =>
-        submitted.report(connection, Object(parseJson(bytes.toString())) as LocalRequest);
-      // The client reports the end on this connection, unless it runs a task.
-      if (ticket.account.options.part === undefined) return;
-    } else {
+    const { id, kind } = job.origin;
+    if (id === "") {
       // mpmake has its own slots for recipe lines at home.
       if (place !== undefined) releasePlace(place);
       connection.send(frame.home, reason);
+      return connection.hangUp();
     }
-    connection.hangUp();
+    submitted.runAtHome(job, place?.kind === "home" ? place.place : undefined);
+    if (job.state.is !== "here") return refuse(connection, `job ${id} has ended`);
+    connection.send(frame.home, twoTexts(reason, id));
+    connection.onFrame = (_type, bytes) =>
+      submitted.report(connection, Object(parseJson(bytes.toString())) as LocalRequest);
+    // The client reports the end on this connection, unless it runs a task.
+    if (kind === "part") connection.hangUp();
   }
 }
 

@@ -4,10 +4,12 @@ import { bootClockMs } from "../gossip/clock.ts";
 import { type Caller, frame, FrameError, twoTexts } from "../local/frames.ts";
 import type { Native } from "../local/native.ts";
 import type { Channel } from "../peers/channel.ts";
+import { keyOfTicket } from "../records/ledger.ts";
 import type { DetachedDeps, DetachedFacts } from "./detached-job.ts";
 import { type FrameListener, type HostedOptions, HostedProcess } from "./hosted-process.ts";
 import type { HeldPlace, PlaceClaim } from "./held-place.ts";
 import { type JobFacts, type JobHello, parseJobFacts, parseJobHello } from "./job-hello.ts";
+import { noPlaceCode } from "./job-loss.ts";
 import type { JobRecord } from "./job-record.ts";
 import { decodeProcessSpec, peeksInput, type ProcessSpec } from "./process-spec.ts";
 import { deadlineIn } from "./time-limit.ts";
@@ -44,11 +46,8 @@ type Arrived = Pick<NewJob, "spec" | "bytes" | "facts"> & { hello: JobHello; fro
 /** A restarted agent reads these values of a detached job besides its record. A migratable one has no `stream` in mexecd, and does not survive. */
 type Resume = { detached?: DetachedFacts; stream?: number; claim?: PlaceClaim };
 
-/**
- * Error for an unknown or expired reservation; the sender then requests another. Peers of every release match this
- * exact text: do not change it.
- */
-export const noPlace = "no place is held for this job here";
+/** A node resets the channel of a detached job with this reason if it has had the job before. Its home node then asks about it. */
+export const arrivedBefore = "the job has arrived before";
 
 /** For setresgid(2), "as it is": mexecd's own, which is root's. */
 const unchanged = 0xffff_ffff;
@@ -138,15 +137,21 @@ export class JobHost {
       channel.end();
       return undefined;
     }
-    const place = this.#deps.claim(reservation, from.id);
-    if (place === undefined) {
-      channel.destroy(noPlace);
+    const { ledger, claim } = this.#deps;
+    const key = keyOfTicket(job.facts?.ticket);
+    const hasArrived = key !== undefined && ledger.arrivals.has(key);
+    const place = claim(reservation, from.id);
+    if (place === undefined || hasArrived) {
+      place?.end();
+      channel.destroy(hasArrived ? arrivedBefore : noPlaceCode);
       return undefined;
     }
+    if (key !== undefined) ledger.arrivals.admit(key);
     return this.start(
       { ...job, owner: withAllowedGroups(owner), home: from.name },
       place,
       (type, payload) => {
+        if (key !== undefined) ledger.arrivals.settle(key, type !== frame.error);
         if (type === frame.lost) {
           over();
           // So the sender knows that the job may be restarted elsewhere.

@@ -3,6 +3,7 @@ import type { LocalConnection } from "../local/native.ts";
 import type { LocalRequest } from "../local/server.ts";
 import type { Channel } from "../peers/channel.ts";
 import type { PathComparison } from "../shared/path-comparison.ts";
+import type { Client } from "./client.ts";
 import type { JobRecord } from "./job-record.ts";
 import type { RunRequest } from "./run-request.ts";
 import type { Selection } from "./selection.ts";
@@ -10,12 +11,7 @@ import type { JobWords } from "./sending.ts";
 
 /** The interface of agent/cluster/migration, which is a separate bundle so that an agent without migratable jobs does not load it. */
 export type Migration = {
-  submit: (
-    connection: LocalConnection,
-    request: RunRequest,
-    selection: Selection,
-    job: JobWords,
-  ) => Promise<void>;
+  submit: (client: Client, request: RunRequest, selection: Selection, job: JobWords) => Promise<void>;
   /** Takes a channel of kind `migration`. */
   take: (channel: Channel, hello: Uint8Array, from: Member) => void;
   /** Takes a channel of kind `migration-request`. */

@@ -35,12 +35,13 @@ export class ProcessWatch {
   /** Reports the processes that have exited. */
   check(): void {
     if (performance.now() - this.#checkedAtMs < (this.#watched.size - 1) * spacingMs) return;
-    this.#checkedAtMs = performance.now();
     for (const watched of this.#watched) {
       if (watched.process !== undefined && isAlive(watched.process)) continue;
       this.#watched.delete(watched);
       watched.exited();
     }
+    // The pause counts from the end, because a slow machine would otherwise do nothing else.
+    this.#checkedAtMs = performance.now();
   }
 
   #schedule(): void {

@@ -1,7 +1,7 @@
 import { type JobArchitecture, parseJobArchitecture } from "../../../common/architecture.ts";
 import type { LocalRequest } from "../local/server.ts";
+import type { Ticket } from "../placement/request.ts";
 import type { JobLocales } from "./locales.ts";
-import type { SubmittedJob } from "./submitted-job.ts";
 import type { Ties } from "./ties.ts";
 
 /** What mexec asks for, besides the process. */
@@ -53,7 +53,7 @@ export type RunRequest = {
   /** Absent if the job uses only locales that every machine has. */
   locales?: JobLocales | undefined;
   /** Added by the agent, except for a recipe. */
-  ticket?: SubmittedJob;
+  ticket?: Ticket;
 };
 
 const coresMost = 4095;

@@ -3,16 +3,17 @@ import type { Peers } from "../peers/channel.ts";
 import type { Explanation } from "../placement/why.ts";
 import type { HeldPlace } from "./held-place.ts";
 import type { Owner } from "./host.ts";
-import type { JobAccount } from "./job-account.ts";
 import type { JobPort, JobListener } from "./job-port.ts";
-import { encodeJobHello } from "./job-hello.ts";
+import { encodeJobHello, type JobFacts } from "./job-hello.ts";
+import { lossOf } from "./job-loss.ts";
 import type { ProcessSpec } from "./process-spec.ts";
+import type { SubmittedJob } from "./submitted-job.ts";
 
 /** The result of placement. `why` returns the lines of the --why table, and `reason` says what ties the job to its home node. */
 export type Place =
   | { kind: "home"; place: HeldPlace; reason?: string; why: Explanation }
   | { kind: "node"; member: number; name: string; reservation: number; end: () => void; why: Explanation }
-  | { kind: "nowhere"; message: string; ahead?: number; why: Explanation };
+  | { kind: "nowhere"; message: string; ahead?: number; isAway?: boolean; why: Explanation };
 
 export type StartedPlace = Exclude<Place, { kind: "nowhere" }>;
 
@@ -21,17 +22,26 @@ export type JobWords = {
   owner: Owner;
   spec: ProcessSpec;
   bytes: Uint8Array;
-  account: JobAccount;
+  submitted: SubmittedJob;
+  timeoutMs: number | undefined;
   ended?: (peakMiB: number) => void;
 };
+
+/** Returns what the job's node must know besides the process. */
+export function factsOf({ submitted, timeoutMs }: JobWords): JobFacts | undefined {
+  const { id, kind } = submitted.origin;
+  if (id === "") return undefined;
+  return kind === "detached" ? { id, timeoutMs, ticket: submitted.handover() } : { id };
+}
 
 /** Sends a job to the node that holds a place for it. Rejects when the node cannot be reached. */
 export async function sendJob(
   peers: Peers,
   place: StartedPlace & { kind: "node" },
-  { owner, bytes, account, ended: learn }: JobWords,
+  job: JobWords,
   listener: JobListener,
 ): Promise<JobPort> {
+  const { owner, bytes, ended: learn } = job;
   const { uid, gid, groups } = owner;
   const hello = encodeJobHello({ reservation: place.reservation, owner: { uid, gid, groups } });
   const channel = await peers.open(place.member, "job", hello);
@@ -49,9 +59,9 @@ export async function sendJob(
   channel.onClose = (error) => {
     if (ended) return;
     place.end();
-    listener.lost(error?.message ?? `${place.name} closed the job without reporting an exit status`);
+    listener.lost(lossOf(place.name, error));
   };
-  const facts = account.facts();
+  const facts = factsOf(job);
   if (facts !== undefined) channel.send(frame.request, Buffer.from(JSON.stringify(facts)));
   channel.send(frame.process, bytes);
   return {

@@ -11,6 +11,7 @@ import { waitForJobs } from "../records/wait.ts";
 import { PathComparison } from "../shared/path-comparison.ts";
 import { SharedDirectories } from "../shared/shared-directories.ts";
 import { Admission } from "./admission.ts";
+import { JobConfirmation } from "./confirmation.ts";
 import type { DetachedDeps } from "./detached-job.ts";
 import { runEverywhere } from "./everywhere.ts";
 import { JobHome } from "./home.ts";
@@ -25,6 +26,7 @@ import type { LazyMigration, Sharing } from "./migration.ts";
 import { comparePaths, listShared } from "./path-requests.ts";
 import { readProcess } from "./processes.ts";
 import { inSharedDirectory } from "./shared-placement.ts";
+import { storedJobOf } from "./stored-state.ts";
 import { SubmittedJobs } from "./submitted.ts";
 import { followList, type ListCluster } from "./task-lists.ts";
 
@@ -77,10 +79,14 @@ export function serveJobs(deps: ServeJobsDeps): {
   const ledger = new JobLedger({ file, node, userName: deps.userName, nowMs: bootClockMs, say });
   const ids = new JobIds(`${local.socket}.ids`, deps.boot);
   const detached: DetachedDeps = { node, ledger, whenReady: () => local.whenReady() };
+  const search = new RecordSearch({ ...deps, ledger, ledgerNowMs: bootClockMs });
+  const lostLines = new LostLines({ ...detached, search, sleep, isShared: (path) => shared.isShared(path) });
   const submitted = new SubmittedJobs({
     node,
     nextId: () => ids.next(node()),
     ledger,
+    confirmation: new JobConfirmation({ peers, ledger, allMembers, claim: deps.claim, nowMs: bootClockMs }),
+    onOutOfSight: (job) => lostLines.add(job),
     hold: deps.hold,
     shelter: (pid) => local.native?.shelter(pid),
     userName: deps.userName,
@@ -100,7 +106,12 @@ export function serveJobs(deps: ServeJobsDeps): {
     nowMs,
     say,
   });
-  ledger.recover((job, resume) => host.recover(job, resume) || submitted.recover(job, resume));
+  ledger.recover((job, resume, state) => {
+    if (host.recover(job, resume)) return true;
+    const stored = storedJobOf(job, resume, state);
+    if (stored !== undefined) submitted.recover(job, stored);
+    return stored !== undefined;
+  });
   const migration = deps.migration({
     detached,
     place,
@@ -108,10 +119,7 @@ export function serveJobs(deps: ServeJobsDeps): {
     isSharedWith: (member, path) => shared.isSharedWith(member, path),
     comparison,
   });
-  const search = new RecordSearch({ ...deps, ledger, ledgerNowMs: bootClockMs });
-  const lostLines = new LostLines({ ...detached, search, sleep, isShared: (path) => shared.isShared(path) });
   const home = new JobHome({
-    onOutOfSight: (job) => lostLines.add(job),
     node,
     host,
     peers,
@@ -144,8 +152,8 @@ export function serveJobs(deps: ServeJobsDeps): {
     home.run(
       connection,
       { ...words, isNested: admission.isNested(connection, words) },
-      (request, selection, job) => {
-        void runEverywhere(home, place, connection, { request, selection, job });
+      (client, request, selection, job) => {
+        void runEverywhere(home, place, client, { request, selection, job });
       },
     );
   });

@@ -41,7 +41,9 @@ export function followList(
   const first = capacitiesOf(list, cluster);
   if (first instanceof MemberRangeError) return refuse(connection, first.message);
   const { home } = cluster.known();
-  list.id = submitted.addBuild(connection, `mexec --list ${name}`, words).id;
+  const job = submitted.addBuild(connection, `mexec --list ${name}`, words);
+  if (job === undefined) return;
+  list.id = job.origin.id;
   let reported = reportOf(first, home);
   connection.send(frame.text, reported);
   const timer = setInterval(() => {

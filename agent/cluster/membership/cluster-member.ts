@@ -223,7 +223,8 @@ export class ClusterMember {
       return isAlone ? { nodeArchitecture: architectureOfMember(first), ...view } : view;
     };
     const { build } = request;
-    if (typeof build === "string") this.#submitted.addBuild(connection, build, request).start(own.name);
+    if (typeof build === "string")
+      this.#submitted.addBuild(connection, build, request)?.dispatch({ kind: "started", node: own.name });
     followLoad(connection, view, (ms, step) => {
       const timer = setInterval(step, ms);
       this.#followers += 1;

@@ -1,3 +1,4 @@
+import { type JobLoss, lossOf } from "../jobs/job-loss.ts";
 import type { JobListener, JobPort } from "../jobs/job-port.ts";
 import { frame } from "../local/frames.ts";
 import type { Channel } from "../peers/channel.ts";
@@ -20,7 +21,7 @@ export class HomeRelay implements JobPort {
   readonly #links = new Map<string, Channel>();
   readonly #queue = new FrameQueue();
   #state = homeStart(firstLink);
-  #lossReason = "";
+  #loss: JobLoss = { code: "broken", message: "" };
   /** The node that ran the job last. */
   node: string;
 
@@ -62,10 +63,9 @@ export class HomeRelay implements JobPort {
     };
     channel.onClose = (error) => {
       this.#links.delete(link);
-      if (link === this.#state.owner)
-        this.#lossReason = error?.message ?? `${this.node} closed the job without reporting an exit status`;
+      if (link === this.#state.owner) this.#loss = lossOf(this.node, error);
       else if (this.#state.owner === undefined)
-        this.#lossReason += `; ${error?.message ?? "the move failed"}`;
+        this.#loss.message += `; ${error?.message ?? "the move failed"}`;
       this.#dispatch({ kind: "closed", link });
     };
   }
@@ -100,7 +100,7 @@ export class HomeRelay implements JobPort {
       case "flushInput":
         return this.#queue.flush((type, payload) => this.send(type, payload));
       case "reportLost":
-        return this.#listener.lost(this.#lossReason, this.node);
+        return this.#listener.lost({ ...this.#loss, node: this.node });
     }
   }
 }

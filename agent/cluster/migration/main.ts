@@ -70,7 +70,7 @@ export function startMigration(deps: MigrationDeps): Migration {
   }
 
   return {
-    submit: (connection, request, selection, job) => submissions.submit(connection, request, selection, job),
+    submit: (client, request, selection, job) => submissions.submit(client, request, selection, job),
     take: (channel, hello, from) => take(channel, parseHello(hello) as Hello, from),
     answer: (channel, hello) => requests.answer(channel, hello),
     migrate: (connection, request) => requests.migrate(connection, request),

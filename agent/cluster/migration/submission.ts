@@ -1,7 +1,7 @@
 import { messageOf } from "../../../common/errors.ts";
 import type { Member } from "../../../common/membership.ts";
 import {
-  abortOnClose,
+  awaitNodes,
   type Client,
   explain,
   followJob,
@@ -10,15 +10,15 @@ import {
   placementRequest,
 } from "../jobs/client.ts";
 import type { HeldPlace } from "../jobs/held-place.ts";
-import { groupRefusal, noPlace, withAllowedGroups } from "../jobs/host.ts";
+import { arrivedBefore, groupRefusal, withAllowedGroups } from "../jobs/host.ts";
+import { noPlaceCode } from "../jobs/job-loss.ts";
 import type { RunRequest } from "../jobs/run-request.ts";
 import type { Selection } from "../jobs/selection.ts";
 import type { JobListener, JobPort } from "../jobs/job-port.ts";
-import type { JobWords, StartedPlace } from "../jobs/sending.ts";
+import { factsOf, type JobWords, type StartedPlace } from "../jobs/sending.ts";
 import { encodeMigratableSpawn, frame, twoTexts } from "../local/frames.ts";
-import type { LocalConnection } from "../local/native.ts";
-import { refuse } from "../local/server.ts";
 import type { Channel } from "../peers/channel.ts";
+import { keyOfTicket } from "../records/ledger.ts";
 import type { Context } from "./context.ts";
 import { criuMissing } from "./criu.ts";
 import { custodyOf } from "./custody.ts";
@@ -73,12 +73,11 @@ export class Submissions {
   }
 
   async submit(
-    connection: LocalConnection,
+    client: Client,
     request: RunRequest,
     { names: asked, runsAtHome }: Selection,
     job: JobWords,
   ): Promise<void> {
-    const client = { connection, signal: abortOnClose(connection) };
     const { name } = this.#context.own();
     // The machines that a list avoids are no choice of the user.
     const mayStay = runsAtHome && (asked === null || (request.task === true && request.nodes === undefined));
@@ -91,14 +90,19 @@ export class Submissions {
         names = [name];
         continue;
       }
-      if (request.why) return explain(connection, request, place, name);
-      if (place.kind === "nowhere") return refuse(connection, place.message);
+      if (request.why) return explain(client.connection, request, place, name);
+      if (place.kind === "nowhere") {
+        if (await awaitNodes(client, job.submitted, placementRequest(request, names, job.owner.uid), place))
+          continue;
+        return;
+      }
       const node = place.kind === "home" ? name : place.name;
-      const result = await followJob(client, {
+      const result = await followJob(client, job, {
         node,
-        account: job.account,
+        place,
         start: (listener) => this.#start(place, this.#describe(request, job), job, listener),
-        isRetried: (message) => tried < placesTried && message.includes(noPlace),
+        isLastTry: tried >= placesTried,
+        retries: request.retries === true,
       });
       if (result === "done") return;
     }
@@ -109,11 +113,18 @@ export class Submissions {
     const refusal = this.#context.refusal(job.owner.uid) ?? groupRefusal(job.owner);
     channel.onMessage = (_type, bytes) => {
       channel.onMessage = undefined;
+      const { ledger } = this.#context.detached;
       const place = refusal === undefined ? this.#context.claim(reservation, from.id) : undefined;
-      if (place !== undefined) {
+      const key = keyOfTicket(handover?.ticket);
+      if (key !== undefined && ledger.arrivals.has(key)) {
+        place?.end();
+        channel.destroy(arrivedBefore);
+      } else if (place !== undefined) {
+        if (key !== undefined) ledger.arrivals.admit(key);
         const description = { ...job, owner: withAllowedGroups(job.owner) };
         this.#spawn(channel, description, { place, guest: true, handover }, bytes);
-      } else if (refusal === undefined) channel.destroy(noPlace);
+        if (key !== undefined) ledger.arrivals.settle(key, true);
+      } else if (refusal === undefined) channel.destroy(noPlaceCode);
       else {
         channel.send(frame.error, Buffer.from(refusal));
         channel.end();
@@ -148,12 +159,12 @@ export class Submissions {
     return undefined;
   }
 
-  #describe(request: RunRequest, { owner, spec, account }: JobWords): JobDescription {
+  #describe(request: RunRequest, { owner, spec, submitted }: JobWords): JobDescription {
     const { cores, memoryMiB = 0 } = request;
     const { id, name } = this.#context.own();
     const { uid, gid, groups } = owner;
     return {
-      id: account.id,
+      id: submitted.origin.id,
       home: { id, name },
       owner: { uid, gid, groups },
       command: spec.command,
@@ -170,12 +181,13 @@ export class Submissions {
   async #start(
     place: StartedPlace,
     job: JobDescription,
-    { bytes, account }: JobWords,
+    words: JobWords,
     listener: JobListener,
   ): Promise<JobPort | undefined> {
+    const { bytes, submitted } = words;
     // A job that starts here holds its slot itself, until it leaves.
     const endPlacement = place.kind === "node" ? place.end : (): void => undefined;
-    const handover = job.detached ? account.facts() : undefined;
+    const handover = job.detached ? factsOf(words) : undefined;
     let channel: Channel;
     if (place.kind === "home") {
       const [near, far] = loopback(this.#context.own());
@@ -191,7 +203,7 @@ export class Submissions {
         });
       } catch (error) {
         endPlacement();
-        listener.lost(messageOf(error));
+        listener.lost({ code: "unreachable", message: messageOf(error) });
         return undefined;
       }
       channel.send(frame.process, bytes);
@@ -201,10 +213,12 @@ export class Submissions {
       frame: (type, payload) => {
         listener.frame(type, payload);
         detached ||= job.detached && type === frame.started;
-        if (detached) channel.end();
+        if (!detached) return;
+        channel.end();
+        submitted.dispatch({ kind: "released" });
       },
-      lost: (message, node) => {
-        if (!detached) listener.lost(message, node);
+      lost: (loss) => {
+        if (!detached) listener.lost(loss);
       },
       moved: (node) => {
         listener.frame(frame.moved, Buffer.from(node));

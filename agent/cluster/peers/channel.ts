@@ -28,6 +28,16 @@ export type Channel = {
   destroy: (reason: string) => void;
 };
 
+/** The other side has closed the channel with `destroy`. Any other error means that the connection has failed. */
+export class ChannelReset extends Error {
+  readonly reason: string;
+
+  constructor(peer: string, reason: string) {
+    super(`${peer}: ${reason}`);
+    this.reason = reason;
+  }
+}
+
 /** Takes a channel that a member opened. An error thrown here closes it with its message. */
 export type ChannelHandler = (channel: Channel, hello: Uint8Array, from: Member) => void;
 

@@ -1,6 +1,6 @@
 import { messageOf } from "../../../common/errors.ts";
 import type { Member } from "../../../common/membership.ts";
-import type { Channel } from "./channel.ts";
+import { type Channel, ChannelReset } from "./channel.ts";
 import { frameHeader, frameType, partBytes, PeerFrameError } from "./frames.ts";
 
 /** Bytes that may be under way in one direction of a channel: over 1 ms of round trip, 2 GB/s. */
@@ -156,7 +156,7 @@ export class MuxChannel implements Channel {
   }
 
   takeReset(reason: string): void {
-    this.closed(new Error(`${this.peer.name}: ${reason}`));
+    this.closed(new ChannelReset(this.peer.name, reason));
   }
 
   /** Closes the channel after delivering the data already received. */

@@ -41,11 +41,12 @@ export type PlacementDeps = {
 };
 
 /** The result of a placement. `why` builds the table for `mexec --why` on demand. `ahead` is set if a job with
- * `wait` would otherwise wait, and counts the jobs in its queue. `reason` says why no node has taken a job from the head. */
+ * `wait` would otherwise wait, and counts the jobs in its queue. `reason` says why no node has taken a job from the head.
+ * `isAway`: a permitted node is down, drained or blocked. */
 export type Placed =
   | { kind: "home"; job: RunningJob; reason?: string; why: Explanation }
   | { kind: "node"; member: number; name: string; reservation: number; end: () => void; why: Explanation }
-  | { kind: "nowhere"; message: string; ahead?: number; why: Explanation };
+  | { kind: "nowhere"; message: string; ahead?: number; isAway?: boolean; why: Explanation };
 
 export type PlaceOptions = {
   signal: AbortSignal;

@@ -10,6 +10,7 @@ import { askOf, Negotiation } from "./negotiation.ts";
 import { type Attempt, type Inquiry, QueueAttempts } from "./queue-attempts.ts";
 import { queueNumber, retryDelayMs, type WaitingJob, WaitingJobs } from "./queue.ts";
 import {
+  absences,
   type JobNeeds,
   mostOfNode,
   needsOf,
@@ -25,6 +26,7 @@ import {
   type NodeReply,
   mayPass,
   nowhereText,
+  refusalsOf,
   tooManyCoresText,
   whyTable,
 } from "./why.ts";
@@ -318,7 +320,16 @@ export class Placement {
     const message = isTooLarge
       ? `no node can accept the job: it needs ${memoryMiB} MiB of memory, and the largest machine that may run it has ${capacityMiB} MiB for jobs`
       : (this.#tooManyCoresText(choice) ?? nowhereText(choice, answers));
-    const placed: Placed = { kind: "nowhere", message, why: (width) => whyTable(choice, { answers }, width) };
+    // The head is blocked for good.
+    const isAway = refusalsOf(choice, answers).some(
+      ({ id, refusal }) => absences.has(refusal) && this.#deps.member(id)?.role !== "head",
+    );
+    const placed: Placed = {
+      kind: "nowhere",
+      message,
+      isAway,
+      why: (width) => whyTable(choice, { answers }, width),
+    };
     // If the home node was a candidate, another job took the home node's last slot or memory during the requests. That
     // is temporary, so a retry may succeed.
     const lostHome = request.home !== "avoid" && choice.ranked.some(({ home }) => home);

@@ -146,6 +146,17 @@ export const refusalText: Readonly<Record<PlacementRefusal, string>> = {
   head: "is the head, which runs only the jobs that no node can run",
 };
 
+/** The refusals of a node that is out of service. It may return, but the time is unknown. */
+export const absences: ReadonlySet<PlacementRefusal> = new Set([
+  "unheard",
+  "silent",
+  "dead",
+  "left",
+  "blocked",
+  "draining",
+  "leaving",
+]);
+
 /** The refusals that are temporary. A job that gets one of them may wait and try again. */
 export const passingRefusals: ReadonlySet<PlacementRefusal> = new Set([
   "unheard",

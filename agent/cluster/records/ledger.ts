@@ -9,6 +9,7 @@ import {
   shiftTimes,
 } from "../../../common/job-records.ts";
 import { shorten } from "../../../common/shorten.ts";
+import { Arrivals } from "./arrivals.ts";
 import { type Entry, LedgerFile } from "./ledger-file.ts";
 
 export type LedgerDeps = {
@@ -26,7 +27,11 @@ export type NewJob = Pick<JobReport, "id" | "uid" | "command" | "directory" | "d
 
 export type JobUsage = Partial<Pick<RecordedJob, "cpuSeconds" | "peakMemoryBytes">>;
 
-export type JobEnd = { outcome: JobOutcome } & Pick<RecordedJob, "status" | "signal" | "reason"> & JobUsage;
+export type JobEnd = { outcome: JobOutcome } & Pick<
+  RecordedJob,
+  "status" | "signal" | "reason" | "endedAtMs"
+> &
+  JobUsage;
 
 /** The changes of attached jobs are saved together after this time. */
 const saveMs = 1000;
@@ -36,11 +41,13 @@ const retained = { unsent: 5000, sent: 500 };
 
 /**
  * Holds the records of the jobs that this machine is responsible for, and of those that have ended here recently. Its methods never
- * throw, and ignore a job that is unknown, has ended or was handed over. A change of a detached job is saved before they return.
+ * throw, and ignore a job that is unknown, has ended or was handed over. A change of a detached job is saved before they return,
+ * unless there is a `failure`.
  */
 export class JobLedger {
   /** Is called when the head lacks a change. */
   onChange: (job: JobReport) => void = () => undefined;
+  readonly arrivals: Arrivals;
   readonly #deps: LedgerDeps;
   readonly #file: LedgerFile;
   readonly #entries = new Map<string, Entry>();
@@ -50,7 +57,17 @@ export class JobLedger {
   constructor(deps: LedgerDeps) {
     this.#deps = deps;
     this.#file = new LedgerFile(deps.file, deps.say);
+    this.arrivals = new Arrivals(`${deps.file}.arrivals`, deps.nowMs);
     for (const entry of this.#file.load()) this.#entries.set(entry.job.id, entry);
+  }
+
+  /** Returns why the file lacks some changes, if it does. The ledger tries again every second. */
+  get failure(): string | undefined {
+    return this.#file.failure;
+  }
+
+  find(id: string): Readonly<JobReport> | undefined {
+    return this.#entries.get(id)?.job;
   }
 
   /** Records a job that is submitted on this machine. It counts as waiting. A known job keeps its record. */
@@ -92,16 +109,25 @@ export class JobLedger {
     else Object.assign(entry.job, used);
   }
 
-  end(id: string, { reason, ...end }: JobEnd): void {
+  /** Adds the CPU time of a run or a part that has ended. */
+  add(id: string, { cpuSeconds = 0, peakMemoryBytes = 0 }: JobUsage): void {
+    const entry = this.#held(id);
+    if (entry === undefined) return;
+    this.use(id, { cpuSeconds: entry.job.cpuSeconds + cpuSeconds, peakMemoryBytes });
+    this.#saveLater(entry);
+  }
+
+  end(id: string, { reason, endedAtMs = this.#deps.nowMs(), ...end }: JobEnd): void {
     const entry = this.#held(id);
     if (entry === undefined) return;
     delete entry.resume;
+    delete entry.submitted;
     this.#change(entry, {
       ...end,
       ...greatest(entry.job, end),
       ...(reason !== undefined && { reason: shorten(reason, limits.reason) }),
       state: "ended",
-      endedAtMs: this.#deps.nowMs(),
+      endedAtMs,
     });
   }
 
@@ -131,6 +157,7 @@ export class JobLedger {
     if (entry === undefined) return;
     const { job } = entry;
     delete entry.resume;
+    delete entry.submitted;
     this.#change(entry, { ...this.#startedOn(job, node), handovers: job.handovers + 1, handedTo: node });
   }
 
@@ -140,11 +167,18 @@ export class JobLedger {
     if (entry !== undefined) this.#put(Object.assign(entry, { resume }));
   }
 
-  /** Passes each job that the previous agent has left to `keep`. A job is lost unless that returns true or ends it. */
-  recover(keep: (job: Readonly<JobReport>, resume: unknown) => boolean): void {
+  /** Stores the state of a job that was submitted here, which `recover` returns too. */
+  setState(id: string, submitted: unknown): void {
+    const entry = this.#held(id);
+    if (entry !== undefined) this.#saveInTime(Object.assign(entry, { submitted }));
+  }
+
+  /** Passes each job that the previous agent has left to `keep`, oldest first. A job is lost unless that returns true or ends it. */
+  recover(keep: (job: Readonly<JobReport>, resume: unknown, submitted: unknown) => boolean): void {
     const reason = `the agent on ${this.#deps.node()} was restarted`;
-    for (const { job, resume } of this.entries())
-      if (isHeld(job) && !keep(job, resume)) this.end(job.id, { outcome: "lost", reason });
+    const entries = this.entries().toSorted((one, other) => one.job.submittedAtMs - other.job.submittedAtMs);
+    for (const { job, resume, submitted } of entries)
+      if (isHeld(job) && !keep(job, resume, submitted)) this.end(job.id, { outcome: "lost", reason });
   }
 
   /** Returns the IDs of the detached jobs of a user's session whose results `mps --wait` has yet to return. */
@@ -183,10 +217,13 @@ export class JobLedger {
     this.#saveLater(entry);
   }
 
-  /** Writes the changes that are still unsaved. */
-  save(): void {
-    if (this.#unsaved.size > 0) this.#file.save([...this.#unsaved], this.#entries);
+  /** Writes the changes that are still unsaved. Returns why it could not, or undefined. */
+  save(): string | undefined {
+    if (this.#unsaved.size > 0 || this.failure !== undefined)
+      this.#file.save([...this.#unsaved], this.#entries);
     this.#unsaved.clear();
+    if (this.failure !== undefined) this.#scheduleSave();
+    return this.failure;
   }
 
   /** Drops the oldest records of the largest groups, so that one user's loop of brief jobs displaces no others. */
@@ -220,13 +257,22 @@ export class JobLedger {
     // The entries stay in the order of their last change.
     this.#entries.delete(entry.job.id);
     this.#entries.set(entry.job.id, entry);
-    this.#saveLater(entry);
-    if (entry.job.detached) this.save();
+    this.#saveInTime(entry);
     this.onChange(entry.job);
+  }
+
+  #saveInTime(entry: Entry): void {
+    this.#saveLater(entry);
+    // After a failure, each attempt writes all entries.
+    if (entry.job.detached && this.failure === undefined) this.save();
   }
 
   #saveLater(entry: Entry): void {
     this.#unsaved.add(entry);
+    this.#scheduleSave();
+  }
+
+  #scheduleSave(): void {
     if (this.#isSaveDue) return;
     this.#isSaveDue = true;
     setTimeout(() => {
@@ -272,6 +318,11 @@ function shortCommand(command: readonly string[]): string[] {
     left -= word.length + 1;
   }
   return kept;
+}
+
+/** Returns the key of the record in a ticket, or undefined if that is invalid. */
+export function keyOfTicket(ticket: unknown): string | undefined {
+  return isTicket(ticket) ? ticket.key : undefined;
 }
 
 function isTicket(value: unknown): value is JobReport {

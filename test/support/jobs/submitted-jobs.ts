@@ -23,6 +23,8 @@ export function testJobs(ledger = testLedger()): SubmittedJobs {
     node: () => "n001",
     nextId: () => `n001:${(last += 1)}`,
     ledger,
+    confirmation: { ask: async () => "silent", signal: () => undefined },
+    onOutOfSight: () => undefined,
     hold: () => ({ usedMiB: 0, end: () => undefined }),
     shelter: () => undefined,
     userName: String,

@@ -44,7 +44,7 @@ test("of all nodes together no more is kept than one text can have, and each say
       end: () => undefined,
       why: () => [],
     }),
-    connection,
+    { connection, signal: new AbortController().signal },
     {
       request,
       selection: { names, architecture: "any", runsAtHome: true },
@@ -52,7 +52,7 @@ test("of all nodes together no more is kept than one text can have, and each say
         owner: caller,
         spec: decodeProcessSpec(bytes),
         bytes,
-        account: testJobs().untrackedAccount(connection),
+        submitted: testJobs().untracked(connection),
       },
     },
   );

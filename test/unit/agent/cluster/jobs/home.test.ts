@@ -4,7 +4,8 @@ import { setImmediate as turn } from "node:timers/promises";
 import { refuseOnFailure } from "../../../../../agent/cluster/jobs/client.ts";
 import { JobHome } from "../../../../../agent/cluster/jobs/home.ts";
 import type { Placer } from "../../../../../agent/cluster/jobs/placer.ts";
-import { type JobHost, noPlace } from "../../../../../agent/cluster/jobs/host.ts";
+import type { JobHost } from "../../../../../agent/cluster/jobs/host.ts";
+import { noPlaceCode } from "../../../../../agent/cluster/jobs/job-loss.ts";
 import type { Place } from "../../../../../agent/cluster/jobs/sending.ts";
 import { testJobs } from "../../../../support/jobs/submitted-jobs.ts";
 import { frame, twoTexts } from "../../../../../agent/cluster/local/frames.ts";
@@ -89,7 +90,7 @@ test("a second place is looked for only as long as its user is there", async () 
     second.resolve();
     return await new Promise(() => undefined);
   };
-  const { connection } = scene(place, (channel) => channel.destroy(noPlace));
+  const { connection } = scene(place, (channel) => channel.destroy(noPlaceCode));
   await second.promise;
   connection.onClose();
   assert.equal(signals[1]?.aborted, true);

@@ -42,10 +42,10 @@ async function shell(t: TestContext, script: string): Promise<{ main: Process; o
 /** Runs a process as a job at home, and returns its slot. */
 async function atHome(jobs, pid: number, user = uid) {
   const place = { usedMiB: 0, isFree: false, end: () => void (place.isFree = true) };
-  const ticket = jobs.create(connectionOf(pid, user), { command: ["sh"], directory: "/" });
+  const job = jobs.create(connectionOf(pid, user), { kind: "attached", command: ["sh"], directory: "/" });
   const placer = jobs.tracking(async () => ({ kind: "home", place, why: () => [] }));
-  await placer({ cores: 1, best: false, uid, home: "prefer", ticket }, new AbortController());
-  jobs.runAtHome(ticket, place);
+  await placer({ cores: 1, best: false, uid, home: "prefer", ticket: job.ticket }, new AbortController());
+  jobs.runAtHome(job, place);
   return place;
 }
 
@@ -127,8 +127,10 @@ test("a loop of mexec --detach pauses before its waiting jobs have used up the u
   const returnsAtOnce = (user: number): boolean => {
     const sent: number[] = [];
     const connection = { ...connectionOf(process.pid, user), send: (type: number) => void sent.push(type) };
-    const ticket = jobs.create(connection, { command: ["true"], directory: "/", detached: true });
-    void placer({ cores: 1, best: false, uid: user, home: "prefer", ticket }, new AbortController());
+    const job = jobs.create(connection, { kind: "detached", command: ["true"], directory: "/" });
+    const { signal } = new AbortController();
+    jobs.attach(job, { connection, signal }, false, undefined);
+    void placer({ cores: 1, best: false, uid: user, home: "prefer", ticket: job.ticket }, { signal });
     return sent.includes(frame.waiting);
   };
   assert.ok(Array.from({ length: 2000 }, () => returnsAtOnce(uid)).every(Boolean));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { SubmittedJob } from "../../../../../agent/cluster/jobs/submitted-job.ts";
+import { JobTicket } from "../../../../../agent/cluster/jobs/job-ticket.ts";
 import type { Placed } from "../../../../../agent/cluster/placement/deps.ts";
 import { estimateOf } from "../../../../../agent/cluster/placement/estimate.ts";
 import type { PlacementRequest } from "../../../../../agent/cluster/placement/request.ts";
@@ -104,7 +104,7 @@ test("urgent jobs can exceed a node's job limit", async () => {
   await rack.wake();
   // A job with wait: "now" may exceed the default limit, but not the configured limit of n3.
   for (const name of ["n1", "n2", "n3"]) await submit(1, { wait: "now", nodes: [name] });
-  const ticket = new SubmittedJob({ number: 1, uid: 1000, command: [], detached: false, process: undefined });
+  const ticket = new JobTicket();
   await submit(1, { nodes: ["n3"] });
   await submit(1, { nodes: ["n3"], ticket });
   assert.equal(started.length, 20);

@@ -1,0 +1,18 @@
+import type { Ticket } from "../placement/request.ts";
+
+/** A job's position in the queues of placement, which it keeps if it is placed again. */
+export class JobTicket implements Ticket {
+  readonly #need = Promise.withResolvers<void>();
+  readonly needed = this.#need.promise;
+  isNeeded = false;
+  order?: number;
+  submittedAtMs?: number;
+  /** The job is not placed before this time of `bootClockMs`. */
+  notBeforeMs = 0;
+
+  /** Lets the job start without a free slot. */
+  markNeeded(): void {
+    this.isNeeded = true;
+    this.#need.resolve();
+  }
+}
