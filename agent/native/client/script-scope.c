@@ -41,6 +41,7 @@ void script_reset(struct script *script) {
   for (size_t i = 0; i < script->memory.length / sizeof(void *); i++) free(((void **)script->memory.data)[i]);
   free(script->memory.data);
   *script = (struct script){.on_command = script->on_command, .on_variable = script->on_variable, .environment = script->environment,
+                            .is_verbatim = script->is_verbatim,
                             .scope = {.directories = {script->scope.directories[0]}, .directory_count = 1}};
 }
 
@@ -54,6 +55,12 @@ static void add(struct script *script, const char *name, const char *value) {
   struct script_variable *variable = script_keep(script, malloc(sizeof *variable));
   *variable = (struct script_variable){name, value, script->scope.variables};
   script->scope.variables = variable;
+}
+
+bool script_has_set(const struct script *script, const char *name, const struct script_variable *since) {
+  const struct script_variable *variable = find(script, name, false), *each = script->scope.variables;
+  while (each != NULL && each != since && each != variable) each = each->older;
+  return each != NULL && each != since;
 }
 
 const char *script_assigned(const struct script *script, const char *name) {

@@ -1,4 +1,7 @@
-/* Follows shell text without running it: splits it into simple commands, and expands the variables and directories that are known. */
+/*
+ * The reader of shell text, for the ties of jobs, the checks of lists and the recipe lines of mpmake. It runs nothing: it splits a text into
+ * simple commands, notes its syntax, and expands the variables and directories that are known.
+ */
 #ifndef PROVISION_SCRIPT_H
 #define PROVISION_SCRIPT_H
 
@@ -9,20 +12,38 @@
 /* This stands for the parts of a word that only the shell can expand. A path with it counts as a pattern. */
 #define UNKNOWN_TEXT "*"
 
+/* This stands for a substitution or for arithmetic in a word that is read verbatim. */
+#define SUBSTITUTED_TEXT "$()"
+
 #define MAX_DIRECTORIES 4
+#define NOTE_BYTES 64
 
 enum redirection_kind { REDIRECT_INPUT, REDIRECT_OUTPUT, REDIRECT_DESCRIPTOR, REDIRECT_TEXT };
 
 struct redirection {
   enum redirection_kind kind;
   const char *text; /* the file or the descriptor, or the content of a here-document */
-  struct redirection *next;
+  bool appends;
+  struct redirection *next; /* the one before it in the text */
 };
 
 struct script_command {
   char **words; /* expanded and NULL-terminated, with the assignments but without reserved words */
   struct redirection *redirections;
-  bool is_read; /* its output goes to a pipe, a file or a substitution */
+  unsigned assignments; /* the words before the program */
+  unsigned number;      /* counts the commands as they begin; a command is reported after those in its substitutions */
+  char separator[4];    /* the operator before it, such as && */
+  bool is_read;         /* its output goes to a pipe, a file or a substitution */
+  bool in_function;
+};
+
+/* What the reader has seen so far. */
+struct script_syntax {
+  char extension[NOTE_BYTES]; /* the first construct that fails in a POSIX shell */
+  char ambiguity[NOTE_BYTES]; /* the first one that is valid there, but has another meaning than in bash */
+  bool ends_with_backslash, ends_with_ampersand, has_here_document, defines_function, seems_incomplete;
+  bool has_subshell; /* outside functions and substitutions */
+  bool has_branch;   /* with if, case or || */
 };
 
 /* What a subshell or another script cannot change for its caller. */
@@ -39,16 +60,19 @@ struct script_file {
 };
 
 struct script {
-  /* The caller sets these and the first directory. `on_variable` can be NULL, and gets the variables that the text has not set. */
+  /* The caller sets these and the first directory. The callbacks can be NULL. */
   void (*on_command)(struct script *script, const struct script_command *command);
-  void (*on_variable)(struct script *script, const char *name);
+  void (*on_variable)(struct script *script, const char *name, bool has_default);
   char **environment;
+  /* The words lose only their quotes and substitutions, and no command takes effect. This needs no environment and no directory. */
+  bool is_verbatim;
   struct script_scope scope;
 
   const struct script_file *file; /* NULL outside script files */
   const char *exceeded;           /* the limit that has stopped the reading, as the end of a sentence about the command */
   bool is_stopped;                /* the caller can set it too */
-  unsigned depth;
+  struct script_syntax syntax;
+  unsigned depth, command_count;
   size_t bytes;
   void *files_run;
   struct buffer memory;
@@ -58,20 +82,13 @@ struct script {
 /* Reads commands that run in the current shell. The caller restores `scope` if they run in another. */
 void script_read(struct script *script, const char *text);
 
-/* script-words.c, for script.c */
-struct script_reader {
-  struct script *script;
-  const char *at;
-  const char *after_documents; /* the end of the here-documents that follow the current line, or NULL */
-};
-/* Separates the fields of an unquoted expansion within a word. */
-#define FIELD_SEPARATOR "\1"
-/* Reads up to one of the characters in `ends`, and removes the quotes. In a here-document, they are ordinary characters. */
-char *script_read_word(struct script_reader *reader, const char *ends, bool is_document);
-/* Reads a subshell after its opening parenthesis. Returns its output if it is a substitution and that is known, and otherwise NULL. */
-const char *script_read_subshell(struct script_reader *reader, bool is_substitution);
-/* Returns the position after the bracket that closes the one at `open`, or the end of the text. */
-const char *script_after_brackets(const char *open);
+/* script-words.c */
+/* Copies the next word of a text, verbatim and without its quotes. Returns the position after it, or NULL at the end of the text. */
+const char *script_next_word(const char *text, char *word, size_t size);
+
+/* script-syntax.c */
+/* Stores a construct in `extension` or `ambiguity`, unless that has one already. */
+void script_note(char note[NOTE_BYTES], const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* script-scope.c */
 /* Takes over allocated memory, which lasts until script_reset. */
@@ -79,6 +96,8 @@ void *script_keep(struct script *script, void *memory);
 char *script_format(struct script *script, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Frees the memory, and returns to the first directory and the environment. */
 void script_reset(struct script *script);
+/* Returns whether the text has set a variable after `since` was the newest. */
+bool script_has_set(const struct script *script, const char *name, const struct script_variable *since);
 /* Returns the value that the text has given to a variable, or NULL. */
 const char *script_assigned(const struct script *script, const char *name);
 /* Like script_assigned, but falls back to the environment. */

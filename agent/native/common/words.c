@@ -26,6 +26,8 @@ bool is_listed(const char *list, const char *word) {
   return false;
 }
 
+bool is_one_of(char character, const char *set) { return character != '\0' && strchr(set, character) != NULL; }
+
 const char *last_part(const char *path) {
   const char *slash = strrchr(path, '/');
   return slash == NULL ? path : slash + 1;

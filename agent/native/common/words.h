@@ -18,6 +18,9 @@ enum program_kind {
 /* Returns whether a word is in a list that is separated by spaces. An entry that starts or ends with * matches a suffix or a prefix. */
 bool is_listed(const char *list, const char *word);
 
+/* Unlike strchr, this returns false for the end of a text. */
+bool is_one_of(char character, const char *set);
+
 /* Returns the part of a path after its last slash. */
 const char *last_part(const char *path);
 

@@ -7,39 +7,21 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "../client/script.h"
 #include "../common/words.h"
 #include "../mpwatch/path-table.h"
 
-#define SEPARATORS " \t\n;&|<>()`"
-
 /* A rule that has only these commands is first timed on make's machine, because most such lines end before a remote job could start. */
 static const char utilities[] =
-    ": [ basename break case cat cd chmod cmp continue cp cut dirname done echo esac exit expr export false fi for grep head in install ln ls mkdir mv "
-    "printf pwd read rm rmdir sed set shift sort tail test touch tr trap true umask uname unset wc }";
+    ": [ basename break cat cd chmod cmp continue cp cut dirname echo exit expr export false for grep head install ln ls mkdir mv "
+    "printf pwd read rm rmdir sed set shift sort tail test touch tr trap true umask uname unset wc";
 
 /* The word after one of these is a command again. */
-static const char opening[] = "if then else elif do while until ! { env exec time nice eval";
-
-const char *next_word(const char *script, char *word, size_t size) {
-  size_t length = 0;
-  const char *c = script + strspn(script, SEPARATORS);
-  if (*c == '\0') return NULL;
-  for (char quote = 0; *c != '\0' && (quote != 0 || strchr(SEPARATORS, *c) == NULL); c++) {
-    if (*c == quote) quote = 0;
-    else if (quote == 0 && (*c == '\'' || *c == '"')) quote = *c;
-    else if (*c == '\\' && quote != '\'' && c[1] == '\n') c++;
-    else {
-      if (*c == '\\' && quote != '\'' && c[1] != '\0') c++;
-      if (length + 1 < size) word[length++] = *c;
-    }
-  }
-  word[length] = '\0';
-  return c;
-}
+static const char opening[] = "env exec time nice eval";
 
 bool matches_any(const char *text, const char *patterns) {
   char pattern[PATH_MAX];
-  for (const char *at = patterns; at != NULL && (at = next_word(at, pattern, sizeof pattern)) != NULL;)
+  for (const char *at = patterns; at != NULL && (at = script_next_word(at, pattern, sizeof pattern)) != NULL;)
     if (fnmatch(pattern, text, 0) == 0) return true;
   return false;
 }
@@ -54,15 +36,6 @@ void command_file_of(const char *target, char *path) {
 size_t stem_length(const char *name) {
   const char *suffix = strrchr(name, '.');
   return suffix == NULL || suffix == name ? strlen(name) : (size_t)(suffix - name);
-}
-
-/* Returns true if the separators at the start of the text begin a new command. */
-static bool begins_command(const char *text) {
-  for (const char *c = text; *c != '\0' && strchr(SEPARATORS, *c) != NULL; c++) {
-    if (*c == '<' || *c == '>') return false;
-    if (*c != ' ' && *c != '\t' && *c != ')') return true;
-  }
-  return false;
 }
 
 static const char *behind(const char *at, const char *text) { return strncmp(at, text, strlen(text)) == 0 ? at + strlen(text) : NULL; }
@@ -89,11 +62,13 @@ static bool does_nothing(const char *script) {
 }
 
 struct reading {
+  struct script script; /* comes first, because its callback converts the pointer */
   struct recipe recipe;
   const char *make;
   char stem[256]; /* of the target */
   char command_file[PATH_MAX];
   bool expects_command, is_utility, has_compile_option, has_branch;
+  unsigned number, first_number; /* of the current command, and of the one in `recipe.command` */
   char previous[64]; /* the start of the word before the current one */
   char crate[256], out_directory[3800];
 };
@@ -115,24 +90,22 @@ static void add_to_rule(struct reading *reading, const char *name) {
     if (!isdigit((unsigned char)*name)) reading->recipe.rule = hash_bytes(reading->recipe.rule, name, 1);
 }
 
-/* Reads the operators at `at`, which precede the word. */
-static void read_operators(struct reading *reading, const char *at, const char *word) {
-  const size_t length = strspn(at, SEPARATORS);
-  for (size_t i = 0; i < length; i++)
-    if (!isspace((unsigned char)at[i])) reading->recipe.rule = hash_bytes(reading->recipe.rule, at + i, 1);
-  reading->has_branch |= memmem(at, length, "||", 2) != NULL || is_listed("if case test [ mktemp", word);
-  if (memmem(at, length, ">>", 2) == NULL) return;
+static void read_appended_file(struct reading *reading, const char *word) {
   reading->recipe.appends_to_command_file |= strcmp(last_part(word), reading->command_file) == 0;
-  if (reading->has_branch || strchr(word, '$') != NULL || is_listed("/dev/* /tmp/*", word)) return;
+  if (reading->has_branch || reading->script.syntax.has_branch || strchr(word, '$') != NULL || is_listed("/dev/* /tmp/*", word)) return;
   const char *name = last_part(word), *rest = behind(name + (name[0] == '.' && reading->stem[0] != '.'), reading->stem);
   if (rest == NULL || isalnum((unsigned char)*rest)) snprintf(reading->recipe.log, sizeof reading->recipe.log, "%.255s", word);
 }
 
 static void read_word(struct reading *reading, const char *word) {
   struct recipe *recipe = &reading->recipe;
-  const char *name = last_part(word), *suffix = strrchr(name, '.');
+  const char *name = last_part(word);
+  /* automake puts the source file after a command substitution that prints its directory. */
+  for (const char *at; (at = strstr(name, SUBSTITUTED_TEXT)) != NULL && at[strlen(SUBSTITUTED_TEXT)] != '\0';) name = at + strlen(SUBSTITUTED_TEXT);
+  const char *suffix = strrchr(name, '.');
   const bool is_make = strcmp(name, reading->make) == 0 || is_listed("make gmake mpmake $MAKE ${MAKE}", name);
   recipe->names_make |= is_make;
+  reading->has_branch |= is_listed("test [ mktemp", word);
   recipe->uses_libtool |= is_listed("--mode=compile --mode=link", word);
   reading->has_compile_option |= !reading->is_utility && is_listed("-c -S -E --emit --emit=*", word);
   if (suffix != NULL && is_listed("c C cc cpp cxx c++ m mm s S f F f90 F90 f95 f03 f08 cu rs", suffix + 1))
@@ -143,11 +116,34 @@ static void read_word(struct reading *reading, const char *word) {
   if (native_option_in(word) != NULL) snprintf(recipe->native, sizeof recipe->native, "%.63s", word);
   if (!reading->expects_command || *word == '\0' || is_assignment(word) || is_listed(opening, word)) return;
   reading->expects_command = false;
-  /* automake puts the source file after a command substitution, where it looks like a command. */
-  if (strcmp(name, recipe->source) != 0) add_to_rule(reading, name);
+  add_to_rule(reading, name);
   reading->is_utility = standard_kind(name) == PROGRAM_PLAIN;
   recipe->runs_make |= is_make;
-  if (recipe->command[0] == '\0' && !is_listed(utilities, name)) snprintf(recipe->command, sizeof recipe->command, "%.31s", name);
+  const bool is_first = recipe->command[0] == '\0' || reading->number < reading->first_number;
+  if (!is_first || is_listed(utilities, name)) return;
+  snprintf(recipe->command, sizeof recipe->command, "%.31s", name);
+  reading->first_number = reading->number;
+}
+
+static void read_redirection(struct reading *reading, const struct redirection *redirection) {
+  const uint8_t form[] = {(uint8_t)redirection->kind, redirection->appends};
+  reading->recipe.rule = hash_bytes(reading->recipe.rule, (const char *)form, sizeof form);
+  if (redirection->appends) read_appended_file(reading, redirection->text);
+  read_word(reading, redirection->text);
+}
+
+static void read_command(struct script *script, const struct script_command *command) {
+  struct reading *reading = (struct reading *)script;
+  reading->recipe.rule = hash_bytes(reading->recipe.rule, command->separator, strlen(command->separator));
+  reading->number = command->number;
+  reading->is_utility = false;
+  reading->previous[0] = '\0';
+  for (char **each = command->words; *each != NULL; each++) {
+    reading->expects_command |= each == command->words + command->assignments;
+    read_word(reading, *each);
+  }
+  reading->expects_command = false;
+  for (const struct redirection *each = command->redirections; each != NULL; each = each->next) read_redirection(reading, each);
 }
 
 /* Returns the script if the command is a POSIX shell with the option -c, or NULL. */
@@ -160,20 +156,14 @@ static const char *script_of(char **arguments) {
 }
 
 struct recipe recipe_read(char **arguments, const char *make, const char *target) {
-  struct reading reading = {.recipe.rule = HASH_START, .make = make, .expects_command = true};
+  struct reading reading = {.script = {.on_command = read_command, .is_verbatim = true}, .recipe.rule = HASH_START, .make = make};
   snprintf(reading.stem, sizeof reading.stem, "%.*s", (int)stem_length(last_part(target)), last_part(target));
   command_file_of(last_part(target), reading.command_file);
   add_to_rule(&reading, last_part(target));
   const char *script = script_of(arguments);
-  char word[512];
-  for (char **each = arguments; script == NULL && *each != NULL; each++) read_word(&reading, *each);
-  for (const char *at = script, *next; at != NULL && (next = next_word(at, word, sizeof word)) != NULL; at = next) {
-    reading.expects_command |= begins_command(at);
-    /* After a command substitution, the words belong to the enclosing command again. */
-    if (strcspn(at, ")`") < strspn(at, SEPARATORS)) reading.is_utility = false;
-    read_operators(&reading, at, word);
-    read_word(&reading, word);
-  }
+  if (script != NULL) script_read(&reading.script, script);
+  else read_command(&reading.script, &(struct script_command){.words = arguments});
+  script_reset(&reading.script);
   if (reading.crate[0] != '\0' && reading.out_directory[0] != '\0') snprintf(reading.recipe.output, sizeof reading.recipe.output, "%s/%s", reading.out_directory, reading.crate);
   reading.recipe.compiles = reading.has_compile_option && reading.recipe.source[0] != '\0';
   reading.recipe.is_crate = reading.crate[0] != '\0';

@@ -35,9 +35,6 @@ void command_file_of(const char *target, char *path);
 /* Returns the length of a file name without its last suffix. */
 size_t stem_length(const char *name);
 
-/* Copies the script's next word, unquoted, into `word`. Returns the position after it, or NULL at the end of the script. */
-const char *next_word(const char *script, char *word, size_t size);
-
 /* Returns true if the text matches one of the shell patterns in a list that blanks separate. `patterns` may be NULL. */
 bool matches_any(const char *text, const char *patterns);
 

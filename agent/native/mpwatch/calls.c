@@ -20,8 +20,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "../client/script.h"
 #include "../common/words.h"
-#include "../mpsh/recipe.h"
 #include "changes.h"
 #include "name-test.h"
 #include "registers.h"
@@ -270,7 +270,7 @@ static void examine_words(struct watch *watch, pid_t pid, const char *path, unsi
   while (file != NULL && watch->stopped == STAY_NONE && getdelim(&text, &size, depth == 0 ? '\0' : '\n', file) > 0) {
     if (native_option_in(text) != NULL) watch_stop(watch, STAY_PROCESSOR, depth == 0 ? text : native_option_in(text));
     if (depth == 0 && text[0] == '@' && make_absolute(watch, pid, AT_FDCWD, text + 1, named)) examine_words(watch, pid, named, 1);
-    for (const char *at = text; depth > 0 && watch->stopped == STAY_NONE && (at = next_word(at, word, sizeof word)) != NULL;)
+    for (const char *at = text; depth > 0 && watch->stopped == STAY_NONE && (at = script_next_word(at, word, sizeof word)) != NULL;)
       if (word[0] == '@' && make_absolute(watch, pid, AT_FDCWD, word + 1, named)) examine_words(watch, pid, named, depth + 1);
   }
   free(text);

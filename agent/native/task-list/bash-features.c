@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "../client/script.h"
 #include "../common/words.h"
-#include "shell-scan.h"
 
 /* A task sets up its environment first, so only the start of its log is searched. */
 #define SEARCHED_LOG_BYTES 65536
@@ -24,6 +24,7 @@ static const struct {
 } bash_options[] = {{"read", "adeinNstu"}, {"printf", "v"}, {"wait", "nfp"}, {"export", "fn"}, {"type", "aptP"}, {"exec", "acl"}};
 
 struct line {
+  struct script script; /* comes first, because its callbacks convert the pointer */
   const struct list_shell *shell;
   const char *text;
   bool reads_commands; /* with . or eval */
@@ -39,69 +40,73 @@ static bool has_word(const char *text, const char *name, const char *follower) {
   return false;
 }
 
-static void check_variable(struct scan *scan, const char *name) {
-  const struct line *line = scan->context;
-  if (!is_listed(bash_variables, name) || shell_variable(line->shell, name) != NULL) return;
+static void check_variable(struct script *script, const char *name, bool has_default) {
+  const struct line *line = (struct line *)script;
+  if (has_default || !is_listed(bash_variables, name) || shell_variable(line->shell, name) != NULL) return;
   const char *read = strstr(line->text, "read "), *first = strstr(line->text, name);
   const bool is_read = read != NULL && first > read && first < read + strcspn(read, ";&|$");
-  if (!is_read && !has_word(line->text, name, "=") && !has_word(line->text, name, "in ")) scan_note(scan->ambiguity, "$%s", name);
+  if (!is_read && !has_word(line->text, name, "=") && !has_word(line->text, name, "in ")) script_note(script->syntax.ambiguity, "$%s", name);
 }
 
-static void check_arguments(struct scan *scan, const struct simple_command *command) {
-  const char *name = command->words[0], *first = command->words[1];
+static void check_arguments(struct script_syntax *syntax, char **words) {
+  const char *name = words[0], *first = words[1];
   for (size_t i = 0; i < sizeof bash_options / sizeof *bash_options; i++) {
     if (strcmp(name, bash_options[i].command) != 0) continue;
-    for (unsigned k = 1; k < command->count && command->words[k][0] == '-' && command->words[k][1] != '-'; k++)
-      if (strpbrk(command->words[k], bash_options[i].letters) != NULL) scan_note(scan->extension, "%s %s", name, command->words[k]);
+    for (char **option = words + 1; *option != NULL && (*option)[0] == '-' && (*option)[1] != '-'; option++)
+      if (strcspn(*option, bash_options[i].letters) < strcspn(*option, "$")) script_note(syntax->extension, "%s %s", name, *option);
   }
-  if (strcmp(name, "echo") == 0 && is_listed("-e -E -ne -en", first)) scan_note(scan->ambiguity, "echo %s", first);
-  if (strcmp(name, "printf") == 0 && strstr(first, "%q") != NULL && strstr(first, "%%q") == NULL) scan_note(scan->extension, "printf %%q");
-  if (strcmp(name, ".") == 0 && command->count > 2) scan_note(scan->ambiguity, "arguments after . FILE");
-  const unsigned count = command->count - (strcmp(name, "[") == 0);
-  if (is_listed("[ test", name) && count == 3 && strcmp(first, "-v") == 0) scan_note(scan->extension, "-v in a test");
+  if (strcmp(name, "echo") == 0 && is_listed("-e -E -ne -en", first)) script_note(syntax->ambiguity, "echo %s", first);
+  if (strcmp(name, "printf") == 0 && strstr(first, "%q") != NULL && strstr(first, "%%q") == NULL) script_note(syntax->extension, "printf %%q");
+  if (strcmp(name, ".") == 0 && words[2] != NULL) script_note(syntax->ambiguity, "arguments after . FILE");
+  unsigned count = 0;
+  while (words[count] != NULL) count++;
+  if (strcmp(name, "[") == 0) count--;
+  if (is_listed("[ test", name) && count == 3 && strcmp(first, "-v") == 0) script_note(syntax->extension, "-v in a test");
   for (unsigned i = 2; i < count; i++) {
-    const char *word = command->words[i];
-    if (strcmp(name, "trap") == 0 && is_listed("ERR DEBUG RETURN SIG*", word)) scan_note(scan->extension, "trap with %s", word);
-    if (strcmp(word, "==") == 0 && is_listed("[ test", name) && i + 1 < count && !is_listed("= !=", command->words[i - 1]))
-      scan_note(scan->extension, "== in a test");
+    const char *word = words[i];
+    if (strcmp(name, "trap") == 0 && is_listed("ERR DEBUG RETURN SIG*", word)) script_note(syntax->extension, "trap with %s", word);
+    if (strcmp(word, "==") == 0 && is_listed("[ test", name) && i + 1 < count && !is_listed("= !=", words[i - 1]))
+      script_note(syntax->extension, "== in a test");
   }
 }
 
-static void check_command(struct scan *scan, const struct simple_command *command) {
-  struct line *line = scan->context;
-  if (command->count == 0) return;
-  const char *name = command->words[0];
+static void check_command(struct script *script, const struct script_command *command) {
+  struct line *line = (struct line *)script;
+  char **words = command->words + command->assignments;
+  const char *name = words[0];
+  if (name == NULL) return;
   const bool is_function = shell_has_function(line->shell, name);
   line->reads_commands |= is_listed(". eval", name);
-  if (command->count > 1) check_arguments(scan, command);
+  if (words[1] != NULL) check_arguments(&script->syntax, words);
   if (!is_function && !is_listed(bash_commands, name)) return;
   /* A file that the line has read can define the function again, as those of environment modules do. */
   if (is_function && (line->reads_commands || strcmp(name, "cd") == 0)) return;
   if (has_word(line->text, name, "()") || shell_has_program(line->shell, name)) return;
-  scan_note(scan->extension, "%s%s", is_function ? "the exported function " : "", name);
+  script_note(script->syntax.extension, "%s%s", is_function ? "the exported function " : "", name);
 }
 
-static const struct scan *scan_line(struct line *line) {
-  static struct scan scan;
-  scan = (struct scan){.on_command = check_command, .on_variable = check_variable, .context = line};
-  scan_text(&scan, line->text);
-  scan.context = NULL;
-  return &scan;
+static struct script_syntax read_line(struct line *line) {
+  line->script = (struct script){.on_command = check_command, .on_variable = check_variable, .is_verbatim = true};
+  script_read(&line->script, line->text);
+  const struct script_syntax syntax = line->script.syntax;
+  script_reset(&line->script);
+  return syntax;
 }
 
 const char *bash_feature_in(const struct list_shell *shell, const char *text) {
+  static struct script_syntax syntax;
   if (!shell->is_posix) return NULL;
-  const struct scan *scan = scan_line(&(struct line){.shell = shell, .text = text});
-  if (scan->extension[0] != '\0') return scan->extension;
+  syntax = read_line(&(struct line){.shell = shell, .text = text});
+  if (syntax.extension[0] != '\0') return syntax.extension;
   /* A user who has named the shell gets its meaning. */
-  return scan->ambiguity[0] != '\0' && (!shell->is_named || shell->is_bash_here) ? scan->ambiguity : NULL;
+  return syntax.ambiguity[0] != '\0' && (!shell->is_named || shell->is_bash_here) ? syntax.ambiguity : NULL;
 }
 
 const char *bash_command_missed(const struct list_shell *shell, const char *text, const char *log) {
   static char start[SEARCHED_LOG_BYTES + 1];
   struct line line = {.shell = shell, .text = text};
   if (!shell->is_posix) return NULL;
-  scan_line(&line);
+  read_line(&line);
   if (!line.reads_commands && !shell_has_function(shell, NULL)) return NULL;
   const int file = open(log, O_RDONLY | O_CLOEXEC);
   const ssize_t length = read(file, start, SEARCHED_LOG_BYTES);

@@ -272,9 +272,10 @@ uint32_t variable_digest(char **environment, const char *name) {
   return (uint32_t)(hash ^ hash >> 32 ^ hash >> 64 ^ hash >> 96);
 }
 
-static void take_variable(struct script *script, const char *name) {
+static void take_variable(struct script *script, const char *name, bool has_default) {
   struct programs *programs = (struct programs *)script;
-  if (programs->caller != NULL || isdigit((unsigned char)name[0])) return;
+  (void)has_default;
+  if (programs->caller != NULL || script_has_set(script, name, NULL)) return;
   struct program *variable = program_named(programs, script_format(script, "$%s", name));
   if (variable->value[0] == '\0') {
     variable->is_ignored = is_session_variable(name) || is_temporary_variable(name) || is_listed(incidental_variables, name);
