@@ -5,6 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
 import type { JobRecord } from "../../agent/cluster/jobs/job-record.ts";
 import type { RecordedJob } from "../../common/job-records.ts";
+import { stayingJobs } from "../../server/cli/commands/jobs/staying-jobs.ts";
 import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
 import { scaled, timeLimit } from "../support/general/time-limit.ts";
 import { until } from "../support/general/until.ts";
@@ -266,6 +267,19 @@ describe("an attached job", timeLimit(120), () => {
     }
   });
 
+  it("is not recorded as a success if its output cannot be written", async () => {
+    for (const where of ["-n n002", "--all"]) {
+      assert.equal((await bash(`mexec ${where} echo result >/dev/full`)).exitCode, 255);
+      const record = (await last()) as RecordedJob;
+      assert.deepEqual(
+        [resultOf(record), record.reason],
+        ["exited 255", "cannot write its output: No space left on device"],
+      );
+      assert.equal((await bash(`mexec ${where} echo result`)).exitCode, 0);
+      assert.equal(resultOf((await last()) as RecordedJob), "exited 0");
+    }
+  });
+
   it("leaves the other children of its shell alone at its time limit", async () => {
     const script = `trap "echo saved; exit" TERM; sleep 600 & wait`;
     const { stdout } = await bash(`mexec -n n001 --timeout ${scaled(500) / 1000} sh -c '${script}' > >(cat)`);
@@ -360,6 +374,37 @@ it(
     await cluster.knows(1, "1:alive 2:alive");
     assert.equal(resultOf(await recordOf(read("unread").trim())), "exited 7");
     await until("n002 runs a job", async () => (await bash("mexec -n n002 true")).exitCode === 0);
+  },
+);
+
+it(
+  "a queue keeps its order while its node is away, and mps and a drain say why",
+  timeLimit(120),
+  async () => {
+    const ids = [await submit(`-n n002 --cores 1 sh -c '${gate("returned-twice")}'`)];
+    for (const name of "abc") ids.push(await submit(`-n n002 --cores 1 sh -c 'printf ${name} >>turns'`));
+    const explains = (reason: string): Promise<unknown> =>
+      until(`mps shows "${reason}"`, async () =>
+        new RegExp(`^${ids[1]} and 2 more wait: .*n002 ${reason}`, "m").test(
+          (await bash("mps -n n001")).stdout,
+        ),
+      );
+    cluster.change(2, { drained: true });
+    await explains("is drained");
+    assert.deepEqual(await stayingJobs(cluster.command(1, "mps").env["PROVISION_AGENT_SOCKET"], ["n001"]), [
+      "jobs that were submitted on n001 wait: no node can accept the job: n002 is drained",
+    ]);
+    cluster.change(2, { drained: false });
+    await until("they only wait for their turn", async () =>
+      (await listed()).every((job) => !job.waitReason),
+    );
+    await cluster.end(2, "SIGTERM");
+    await explains("(is dead|has left)");
+    cluster.start(2, "/dev/null");
+    writeFileSync(shared("returned-twice"), "");
+    await cluster.knows(1, "2:alive");
+    for (const id of ids) assert.equal(resultOf(await recordOf(id)), "exited 0");
+    assert.equal(read("turns"), "abc");
   },
 );
 

@@ -135,7 +135,7 @@ export async function runEverywhere(
   const results = [...all, ...down];
   const errors = foldOutputs(all.map(({ name, errors }) => errors.outputOf(name)));
   for (const [difference, nodes] of Map.groupBy(otherLocales, (each) => each.difference))
-    connection.send(frame.note, localeWarning(difference, foldNames(nodes.map(({ node }) => node))));
+    connection.send(frame.warning, localeWarning(difference, foldNames(nodes.map(({ node }) => node))));
   connection.send(frame.note, `${errors}${summaryOf(results)}`);
   const status = Math.max(0, ...results.map((each) => each.status));
   submitted.dispatch({ kind: "finished", end: wholeEnd(submitted.state, status, results) });

@@ -82,7 +82,7 @@ export class JobHome {
     }
     const locales = localesOf(words, connection.caller);
     if (locales !== undefined && (parsed.nodes !== undefined || !selection.runsAtHome))
-      locales.warn = (difference, node) => connection.send(frame.note, localeWarning(difference, node));
+      locales.warn = (difference, node) => connection.send(frame.warning, localeWarning(difference, node));
     const request: RunRequest = { ...parsed, architecture, ...tied, ...(locales && { locales }) };
     if (note !== undefined) connection.send(frame.note, `mexec: ${note}\n`);
     connection.onFrame = (type, bytes) => {
@@ -211,8 +211,10 @@ export class JobHome {
       }
       // Without --memory or --cores, only a guess of the job's size can have excluded the home node.
       const fallsBack = request.recipe || (mayStay && !declaresSize(request));
-      if (place.kind === "nowhere" && place.ahead === undefined && fallsBack)
+      if (place.kind === "nowhere" && place.ahead === undefined && fallsBack) {
+        if (request.recipe) return this.#goHome(connection, job.submitted, place, place.message);
         return await this.#stay(client, request, job.submitted, place.message);
+      }
       if (request.why) return explain(connection, request, place, node());
       if (place.kind === "nowhere") {
         if (await awaitNodes(client, job.submitted, wanted, place)) continue;
@@ -266,7 +268,7 @@ export class JobHome {
     if (id === "") {
       // mpmake has its own slots for recipe lines at home.
       if (place !== undefined) releasePlace(place);
-      connection.send(frame.home, reason);
+      connection.send(frame.home, `${reason}\0\0${place?.otherLocale ?? ""}`);
       return connection.hangUp();
     }
     submitted.runAtHome(job, place?.kind === "home" ? place.place : undefined);

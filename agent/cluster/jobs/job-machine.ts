@@ -13,10 +13,10 @@ export type JobStep = { state: JobState; effects: readonly JobEffect[] };
 type State<Name extends JobState["is"]> = Extract<JobState, { is: Name }>;
 
 /** A job that has begun to wait goes on for this long while no node can take it. A detached one has no limit while nodes are away. */
-export const patienceMs = 60_000;
+const patienceMs = 60_000;
 
 /** A node is asked about an unconfirmed job at this interval, and for this long. */
-export const confirmation = { retryMs: 1000, limitMs: 600_000 };
+const confirmation = { retryMs: 1000, limitMs: 600_000 };
 
 /** The time that the report of a job's end gets after its process has exited. It takes longer if it has waited for this agent. */
 const reportMs = { usual: 3000, afterRestart: 10_000 };

@@ -19,6 +19,8 @@ export type JobRecord = {
   moves?: number;
   /** What keeps it from moving now, or why its last move failed. */
   cannotMove?: string;
+  /** Why it waits, unless it only waits for its turn. */
+  waitReason?: string;
   /** Marks a build or a list for other agents. Users do not see it. */
   submitsJobs?: boolean;
 };

@@ -40,10 +40,21 @@ export function jobTable(jobs: readonly JobRecord[], nowMs: number, width?: numb
       value: ({ command }) => shorten(command.join(" "), width === undefined ? Infinity : commandLength),
     },
   ];
-  const reasons = jobs.flatMap(({ id, cannotMove }) =>
-    cannotMove === undefined ? [] : [escapeControls(`${id} cannot move: ${cannotMove}`)],
-  );
+  const reasons = [
+    ...jobs.flatMap(({ id, cannotMove }) =>
+      cannotMove === undefined ? [] : `${id} cannot move: ${cannotMove}`,
+    ),
+    ...waitLines(jobs),
+  ].map((line) => escapeControls(line));
   return [...plainTable(columns, jobs, width), ...(reasons.length > 0 ? ["", ...reasons] : []), ""].join(
     "\n",
   );
+}
+
+/** Returns one line for each reason, because a whole queue has the same one. */
+function waitLines(jobs: readonly JobRecord[]): string[] {
+  return [...Map.groupBy(jobs, ({ waitReason }) => waitReason)].flatMap(([reason, [first, ...others]]) => {
+    if (reason === undefined) return [];
+    return `${first?.id} ${others.length === 0 ? "waits" : `and ${others.length} more wait`}: ${reason}`;
+  });
 }

@@ -7,6 +7,7 @@ export class JobTicket implements Ticket {
   isNeeded = false;
   order?: number;
   submittedAtMs?: number;
+  blocked?: NonNullable<Ticket["blocked"]>;
   /** The job is not placed before this time of `bootClockMs`. */
   notBeforeMs = 0;
 

@@ -104,7 +104,7 @@ function isRecord(value: unknown): value is JobRecord {
     ["id", "node", "home", "user"].every((name) => typeof fields[name] === "string") &&
     ["uid", "startedAtMs", "cpuSeconds", "memoryBytes"].every((name) => typeof fields[name] === "number") &&
     ["number", "undefined"].includes(typeof fields["moves"]) &&
-    ["string", "undefined"].includes(typeof fields["cannotMove"]) &&
+    ["cannotMove", "waitReason"].every((name) => ["string", "undefined"].includes(typeof fields[name])) &&
     Array.isArray(fields["command"]) &&
     fields["command"].every((word) => typeof word === "string")
   );
@@ -123,7 +123,7 @@ function withoutDuplicates(jobs: readonly JobRecord[]): JobRecord[] {
 /** What a user may see of a job: of others' the program's name, when everybody's are asked for. */
 function shownTo(uid: number, all: boolean, { submitsJobs: _submits, ...job }: JobRecord): JobRecord[] {
   if (uid === 0 || job.uid === uid) return all || job.uid === uid ? [job] : [];
-  // The reason may name files.
-  const { cannotMove: _, ...shown } = job;
+  // The reasons may name files.
+  const { cannotMove: _cannotMove, waitReason: _waitReason, ...shown } = job;
   return all ? [{ ...shown, command: [(job.command[0] ?? "").split("/").at(-1) ?? ""] }] : [];
 }

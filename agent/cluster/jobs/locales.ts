@@ -50,7 +50,7 @@ export async function localeDifference(
 }
 
 export function localeWarning(difference: string, nodes: string): string {
-  return `mexec: warning: ${difference} on ${nodes}; sorting and text formats can differ from this machine's\n`;
+  return `${difference} on ${nodes}; sorting and text formats can differ from this machine's`;
 }
 
 async function differenceOf(

@@ -5,7 +5,6 @@ import type { RunState } from "./job-state.ts";
 export function stepRun(state: RunState, event: RunEvent): RunState {
   if (state.is === "ended") return state;
   const { node } = state;
-  const hasRun = state.is === "running";
   switch (event.kind) {
     case "queued":
     case "sent":
@@ -14,12 +13,13 @@ export function stepRun(state: RunState, event: RunEvent): RunState {
       return { node, is: "running" };
     case "nowhere":
     case "failed":
-      return { node, is: "ended", hasRun, end: { outcome: "not-started", reason: event.reason } };
+      return { node, is: "ended", hasRun: false, end: { outcome: "not-started", reason: event.reason } };
     case "exited":
       return { node, is: "ended", hasRun: true, end: event.end };
     case "lost": {
-      const outcome = event.code === "broken" ? "lost" : "not-started";
-      return { node, is: "ended", hasRun, end: { outcome, reason: event.reason } };
+      const mayHaveRun = event.code === "broken";
+      const outcome = mayHaveRun ? "lost" : "not-started";
+      return { node, is: "ended", hasRun: mayHaveRun, end: { outcome, reason: event.reason } };
     }
   }
 }

@@ -10,10 +10,14 @@ import type { ProcessSpec } from "./process-spec.ts";
 import type { SubmittedJob } from "./submitted-job.ts";
 
 /** The result of placement. `why` returns the lines of the --why table, and `reason` says what ties the job to its home node. */
-export type Place =
+export type Place = (
   | { kind: "home"; place: HeldPlace; reason?: string; why: Explanation }
   | { kind: "node"; member: number; name: string; reservation: number; end: () => void; why: Explanation }
-  | { kind: "nowhere"; message: string; ahead?: number; isAway?: boolean; why: Explanation };
+  | { kind: "nowhere"; message: string; ahead?: number; isAway?: boolean; why: Explanation }
+) & {
+  /** It is set if the last node that was left out has other locales, and describes the difference. */
+  otherLocale?: string;
+};
 
 export type StartedPlace = Exclude<Place, { kind: "nowhere" }>;
 

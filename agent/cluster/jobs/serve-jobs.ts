@@ -26,7 +26,6 @@ import type { LazyMigration, Sharing } from "./migration.ts";
 import { comparePaths, listShared } from "./path-requests.ts";
 import { readProcess } from "./processes.ts";
 import { inSharedDirectory } from "./shared-placement.ts";
-import { storedJobOf } from "./stored-state.ts";
 import { SubmittedJobs } from "./submitted.ts";
 import { followList, type ListCluster } from "./task-lists.ts";
 
@@ -106,12 +105,7 @@ export function serveJobs(deps: ServeJobsDeps): {
     nowMs,
     say,
   });
-  ledger.recover((job, resume, state) => {
-    if (host.recover(job, resume)) return true;
-    const stored = storedJobOf(job, resume, state);
-    if (stored !== undefined) submitted.recover(job, stored);
-    return stored !== undefined;
-  });
+  ledger.recover((job, resume, state) => host.recover(job, resume) || submitted.recover(job, resume, state));
   const migration = deps.migration({
     detached,
     place,

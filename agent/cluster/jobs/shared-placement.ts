@@ -47,8 +47,14 @@ function onSuitableNode(place: Placer, deps: Deps): Placer {
   return async ({ ties, locales, ...request }, options) => {
     const directory =
       options.directory && shared.isShared(options.directory.path) ? options.directory : undefined;
+    const ofLocales = new Set<string>();
     const finish = (placed: Place, reasons: readonly string[], stays: boolean): Place => {
-      const result = explained(placed, reasons, stays);
+      const last = reasons.at(-1) ?? "";
+      const result = explained(
+        ofLocales.has(last) ? { ...placed, otherLocale: last } : placed,
+        reasons,
+        stays,
+      );
       if (result.kind === "home" && result.reason !== undefined) ties?.onStay?.(result.reason);
       return result;
     };
@@ -65,7 +71,10 @@ function onSuitableNode(place: Placer, deps: Deps): Placer {
         locales && localeDifference(locales, other.member, deps.comparison),
       ]);
       if (!isShared) return `${directory?.path} is not shared with ${other.name}`;
-      return difference ?? (ofLocale === undefined ? undefined : `${ofLocale} on ${other.name}`);
+      if (difference !== undefined || ofLocale === undefined) return difference;
+      const reason = `${ofLocale} on ${other.name}`;
+      ofLocales.add(reason);
+      return reason;
     };
     const without = directory === undefined ? new Set<number>() : shared.knownWithout(directory.path);
     const reasons =

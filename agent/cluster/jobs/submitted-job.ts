@@ -65,6 +65,25 @@ export class SubmittedJob {
     return this.#state;
   }
 
+  /** Returns why the job waits, unless it only waits for its turn. */
+  get waitReason(): string | undefined {
+    const state = this.#state;
+    if (state.is === "unconfirmed") return `${state.node} has not confirmed that it has got the job`;
+    if (state.is !== "waiting") return undefined;
+    switch (state.obstacle.is) {
+      case "nodes":
+        return state.obstacle.reason;
+      case "ledger":
+        return this.#deps.ledger.failure;
+      case "queue": {
+        const blocked = this.ticket.blocked?.();
+        return blocked?.isAway === true ? blocked.message : undefined;
+      }
+      case "none":
+        return undefined;
+    }
+  }
+
   /** Returns the new state. */
   dispatch(event: JobEvent): JobState {
     const before = this.#state;

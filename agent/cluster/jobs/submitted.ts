@@ -17,7 +17,7 @@ import type { OutOfSight } from "./lost-lines.ts";
 import type { Placer } from "./placer.ts";
 import { isAlive, readProcess, usageOf } from "./processes.ts";
 import { RetryLines } from "./retry-lines.ts";
-import type { StoredJob } from "./stored-state.ts";
+import { storedJobOf } from "./stored-state.ts";
 import { type JobDeps, type JobOrigin, SubmittedJob } from "./submitted-job.ts";
 import { signalSubmitted } from "./submitted-signals.ts";
 import { WaitNotices } from "./wait-notices.ts";
@@ -180,9 +180,12 @@ export class SubmittedJobs {
     });
   }
 
-  /** Takes over a job of the previous agent. */
-  recover(record: Readonly<JobReport>, { state, process }: StoredJob): void {
+  /** Takes over a job of the previous agent. Returns false if the ledger has no state of it. */
+  recover(record: Readonly<JobReport>, resume: unknown, submitted: unknown): boolean {
     const { node, hold } = this.#deps;
+    const stored = storedJobOf(record, resume, submitted);
+    if (stored === undefined) return false;
+    const { state, process } = stored;
     const { id, uid, command, detached, submittedAtMs } = record;
     const kind = detached ? "detached" : state.is === "build" ? "build" : "attached";
     const pid = process?.pid ?? 0;
@@ -195,6 +198,7 @@ export class SubmittedJobs {
     const next = job.dispatch({ kind: "agentRestarted", home: node(), isClientAlive });
     if (next.is === "here") this.#watch.add(job, next.claim && hold(next.claim));
     else this.#updateWatch(job);
+    return true;
   }
 
   /** Wraps a placer so that each ticket's job learns that it waits. */
@@ -293,7 +297,7 @@ export class SubmittedJobs {
   list(): JobRecord[] {
     const { userName, nowMs } = this.#deps;
     const home = this.#deps.node();
-    return [...this.#jobs.values()].flatMap(({ origin, state }) => {
+    return [...this.#jobs.values()].flatMap(({ origin, state, waitReason }) => {
       const { id, kind, uid, command, process, submittedAtMs } = origin;
       const runs = (state.is === "here" || state.is === "build") && process !== undefined && isAlive(process);
       const waits =
@@ -310,6 +314,7 @@ export class SubmittedJobs {
         state: waits ? "waiting" : "running",
         startedAtMs: Math.round(nowMs() - (bootClockMs() - sinceMs)),
         ...(runs ? usageOf(process) : { cpuSeconds: 0, memoryBytes: 0 }),
+        ...(waitReason !== undefined && { waitReason }),
         ...(state.is === "build" && { submitsJobs: true }),
       };
     });

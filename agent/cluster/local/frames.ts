@@ -31,6 +31,7 @@ export const frame = {
   moved: 28,
   job: 29,
   waiting: 30,
+  warning: 31,
   spawn: 128,
   kill: 129,
   hangUp: 130,

@@ -35,8 +35,3 @@ function xsaveMismatch(source: XsaveSizes, target: XsaveSizes): string | undefin
     return `its CPU has a maximum XSAVE size of ${target.supportedBytes} bytes, not ${source.supportedBytes}`;
   return undefined;
 }
-
-/** Returns true if a target's reason comes from `cpuMismatch`, or from CRIU's own comparison of the CPUs. */
-export function isCpuMismatch(reason: string): boolean {
-  return /^\S+ (?:its (?:CPU|architecture) |criu restore failed: cpu: )/.test(reason);
-}

@@ -153,8 +153,10 @@ export class Criu {
     ];
   }
 
-  restoreError(store: ImageStore): string {
-    return `criu restore failed: ${errorsIn(`${store.directory}/${restoreLogFile}`)}`;
+  /** `isOfCpu`: CRIU has refused the CPU. Only its log shows that, by the prefix of the module that has failed. */
+  restoreErrors(store: ImageStore): { errors: string; isOfCpu: boolean } {
+    const errors = errorsIn(`${store.directory}/${restoreLogFile}`);
+    return { errors, isOfCpu: errors.startsWith("cpu: ") };
   }
 
   #program(): string {
@@ -190,7 +192,9 @@ export class Criu {
     socket.on("error", () => undefined);
     const done = once(child, "close").then(([status, signal]) => {
       if (status === 0) return sent;
-      throw new Error(`criu ${action} failed: ${signal === null ? errorsIn(log) : `killed by ${signal}`}`);
+      throw new Error(
+        `criu ${action} failed: ${signal === null ? errorsIn(log) || "it logged no error" : `killed by ${signal}`}`,
+      );
     });
     const transfer: PageTransfer = {
       done,
@@ -241,5 +245,5 @@ function errorsIn(log: string): string {
     .map(([, error = ""]) => error.trim())
     // CRIU reports this in containers, and continues.
     .filter((error) => !error.includes("RLIMIT_NOFILE for self"));
-  return errors.slice(0, 2).join("; ").slice(0, 400) || "it logged no error";
+  return errors.slice(0, 2).join("; ").slice(0, 400);
 }

@@ -54,7 +54,10 @@ export class HomeRelay implements JobPort {
       if (type === linkMessage.pause) this.#dispatch({ kind: "pause", link, target: decodeUtf8(payload) });
       else if (type === linkMessage.confirm) this.#dispatch({ kind: "attached", link });
       else if (type === linkMessage.active) this.#dispatch({ kind: "active", link });
-      else if (link === this.#state.owner && type >= frame.started && type <= frame.note) {
+      else if (
+        link === this.#state.owner &&
+        ((type >= frame.started && type <= frame.note) || type === frame.warning)
+      ) {
         this.#listener.frame(type, payload);
         if (type !== frame.exit && type !== frame.error) return;
         this.#dispatch({ kind: "exited", link });

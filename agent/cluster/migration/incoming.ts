@@ -18,7 +18,7 @@ import { identitiesOf } from "./job-group.ts";
 import { type TemporaryTree, totalOf } from "./local-files.ts";
 import { directReader } from "./proc-reader.ts";
 import { chooseFirstPid, sharedPid } from "./process-ids.ts";
-import { linkMessage, moveMessage, noBytes, notBetter, type Offer, decodeUtf8 } from "./protocol.ts";
+import { type DeclineCode, linkMessage, moveMessage, noBytes, type Offer, decodeUtf8 } from "./protocol.ts";
 import { watchRestore } from "./restore-progress.ts";
 import { stepTarget, type TargetEffect, type TargetEvent, targetStart } from "./target-machine.ts";
 import { spaceRefusal, TreeReceiver } from "./temporary-files.ts";
@@ -172,8 +172,14 @@ export class IncomingMove {
   }
 
   #explain(reason: string): string {
-    const restoreFailed = reason === "criu restore failed" && this.#state.stage === "restoring";
-    return restoreFailed ? this.#context.criu.restoreError(this.#images()) : reason;
+    if (this.#state.stage !== "restoring") return reason;
+    const { errors, isOfCpu } = this.#context.criu.restoreErrors(this.#images());
+    if (isOfCpu) this.#sendCode("cpu");
+    return errors === "" ? reason : `${reason}: ${errors}`;
+  }
+
+  #sendCode(code: DeclineCode): void {
+    this.#channel.send(moveMessage.declineCode, Buffer.from(code));
   }
 
   /** Checks that the job can run here, and takes a slot for it. Throws the reason if not. */
@@ -193,21 +199,25 @@ export class IncomingMove {
     const { estimate } = reply;
     const memoryMiB = Math.max(job.memoryMiB, peakMemoryMiB(this.#offer));
     const freeMiB = Math.max(0, Math.floor(estimate.memoryFreeMiB - headroomMiB(estimate.memoryTotalMiB)));
+    const otherCpu = cpuMismatch(cpu, context.cpu);
+    const notBetter = costOnTarget(estimate, needs) > maxCost && "it is not clearly less loaded";
     const refusal = [
       context.refusal(uid) ?? groupRefusal(job.owner),
       !context.criu.installed && criuMissing,
-      cpuMismatch(cpu, context.cpu),
+      otherCpu,
       !fits(estimate, { ...needs, memoryMiB }) &&
         `it has too little memory: the move needs ${memoryMiB} MiB, and ${freeMiB} MiB are free`,
       noSpace,
       reply.kind === "refused" && `it ${refusalText[reply.refusal]}`,
       context.jobs.has(job.id) && "it has not finished the job's previous move",
-      costOnTarget(estimate, needs) > maxCost && notBetter,
+      notBetter,
     ].find((each) => typeof each === "string");
     const reservation = reply.kind === "accepted" ? reply.reservation : 0;
     const place = refusal === undefined ? context.claim(reservation, from.id) : undefined;
     if (place === undefined) {
       context.release(reservation, from.id);
+      if (otherCpu !== undefined) this.#sendCode("cpu");
+      else if (refusal === notBetter) this.#sendCode("not-better");
       throw new Error(refusal ?? `it ${refusalText.draining}`);
     }
     const balancingMoves = cause === "balance" ? history.balancingMoves + 1 : 0;

@@ -10,7 +10,7 @@ import type { HostedJob } from "./hosted-job.ts";
 import { inspectJob } from "./inspect.ts";
 import type { FileVerdict } from "./local-files.ts";
 import { OutgoingMove, stallLimitMs } from "./outgoing.ts";
-import { type MoveCause, notBetter } from "./protocol.ts";
+import type { MoveCause } from "./protocol.ts";
 import { requirementBlocker, unmetRequirement } from "./requirements.ts";
 import { TargetHistory } from "./target-history.ts";
 
@@ -156,14 +156,14 @@ export class Mover {
         precopy: !history.hasFailed && request.freezesAtOnce !== true,
       };
       const move = new OutgoingMove(this.#context, maxCost === undefined ? plan : { ...plan, maxCost });
-      const { outcome, accepted, downtimeMs, sentBytes } = await move.run();
+      const { outcome, accepted, declineCode, downtimeMs, sentBytes } = await move.run();
       if (outcome.kind === "moved" || (dryRun && accepted)) {
         if (!dryRun) this.#log(job, `moved to ${target.name} (${cause}); it was paused for ${downtimeMs} ms`);
         return { moved: true, to: target.name, downtimeMs, sentBytes };
       }
       const reason = outcome.kind === "lost" ? `the job was lost: ${outcome.reason}` : outcome.reason;
       const wasKnown = history.hasOtherCpu(target.id);
-      history.record(target.id, reason, accepted);
+      history.record(target.id, declineCode, accepted);
       // Idle nodes with another CPU must not use up the attempt, or a busier node with the same CPU would never be asked.
       if (!wasKnown && history.hasOtherCpu(target.id)) asked -= 1;
       if (accepted) {
@@ -172,7 +172,7 @@ export class Mover {
         attempted = true;
         break;
       }
-      if (!reason.endsWith(notBetter)) reasons.push(reason);
+      if (declineCode !== "not-better") reasons.push(reason);
     }
     const reason =
       reasons.slice(-askedMost).join("; ") ||

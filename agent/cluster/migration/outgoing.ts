@@ -14,7 +14,15 @@ import { inspectJob } from "./inspect.ts";
 import { awaitedLock, flushFiles, identitiesOf, type JobGroup } from "./job-group.ts";
 import { type TemporaryTree } from "./local-files.ts";
 import { directReader } from "./proc-reader.ts";
-import { linkMessage, moveMessage, noBytes, type Offer, decodeUtf8 } from "./protocol.ts";
+import {
+  type DeclineCode,
+  declineCodes,
+  linkMessage,
+  moveMessage,
+  noBytes,
+  type Offer,
+  decodeUtf8,
+} from "./protocol.ts";
 import { openFileDifference, uncomparedFiles } from "./requirements.ts";
 import { continueSleeps } from "./sleeping-threads.ts";
 import {
@@ -55,7 +63,13 @@ export type MovePlan = Pick<Offer, "cause" | "needs" | "maxCost"> & {
 };
 
 /** `downtimeMs`: from freezing the job to the target's confirmation. */
-export type MoveResult = { outcome: Outcome; accepted: boolean; downtimeMs: number; sentBytes: number };
+export type MoveResult = {
+  outcome: Outcome;
+  accepted: boolean;
+  declineCode: DeclineCode | undefined;
+  downtimeMs: number;
+  sentBytes: number;
+};
 
 /** Moves a job from this node: carries out the effects of source-machine.ts. */
 export class OutgoingMove {
@@ -73,6 +87,7 @@ export class OutgoingMove {
   #listening = Promise.withResolvers<void>();
   #snapshot: Uint8Array = noBytes;
   #accepted = false;
+  #declineCode: DeclineCode | undefined;
   #frozenResources: JobResources = { open: [], sockets: new Map() };
   #sentTrees: readonly TemporaryTree[] = [];
   readonly #hungUp = new AbortController();
@@ -148,6 +163,8 @@ export class OutgoingMove {
     else if (type === moveMessage.progress) this.#restartStallTimer();
     else if (type === moveMessage.restored) this.#step(() => this.#confirmRestored());
     else if (type === moveMessage.started) this.#dispatch({ kind: "started" });
+    else if (type === moveMessage.declineCode)
+      this.#declineCode = declineCodes.find((code) => code === decodeUtf8(payload));
     else if (type === moveMessage.declined)
       this.#dispatch({ kind: "declined", reason: `${target.name}: ${decodeUtf8(payload)}` });
     else if (type === moveMessage.unknown)
@@ -339,6 +356,12 @@ export class OutgoingMove {
     if (outcome.kind === "moved") await removeTrees(this.#sentTrees, job.description.owner);
     job.tracker?.setMoving(false);
     job.move = undefined;
-    this.#result.resolve({ outcome, accepted: this.#accepted, downtimeMs, sentBytes: this.#sentBytes });
+    this.#result.resolve({
+      outcome,
+      accepted: this.#accepted,
+      declineCode: this.#declineCode,
+      downtimeMs,
+      sentBytes: this.#sentBytes,
+    });
   }
 }

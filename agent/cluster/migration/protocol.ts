@@ -100,6 +100,8 @@ export const moveMessage = {
   unknown: 21,
   /** Target: the restore is still copying memory. */
   progress: 22,
+  /** Target, before `declined`: one of `declineCodes`, if any applies. */
+  declineCode: 23,
 } as const;
 
 /** Messages between the home node and a node that has the job, besides the job's own frames (local/frames.ts). */
@@ -119,8 +121,13 @@ export const linkMessage = {
   released: 83,
 } as const;
 
-/** The reason for declining an automatic move that is not worthwhile. It is no error. */
-export const notBetter = "it is not clearly less loaded";
+/**
+ * The causes of a decline on which the source acts. `cpu`: the job cannot continue on the target's CPU. `not-better`: an automatic
+ * move is not worthwhile, which is no error.
+ */
+export const declineCodes = ["cpu", "not-better"] as const;
+
+export type DeclineCode = (typeof declineCodes)[number];
 
 export const noBytes: Uint8Array = new Uint8Array();
 

@@ -255,8 +255,7 @@ export class Submissions {
       ...slot,
     });
     const problem = role === "head" ? "it runs on the head" : !criu.installed && `${name}: ${criuMissing}`;
-    if (problem !== false)
-      home.send(frame.note, Buffer.from(`mexec: warning: the job cannot move: ${problem}\n`));
+    if (problem !== false) home.send(frame.warning, Buffer.from(`the job cannot move: ${problem}`));
     job.firstPid = chooseFirstPid(this.#context.jobs.values());
     register(job, custodyOf(handover));
     home.send(frame.started, twoTexts(description.id, name));

@@ -1,4 +1,4 @@
-import { isCpuMismatch } from "./cpu-features.ts";
+import type { DeclineCode } from "./protocol.ts";
 
 /** Remembers the nodes to which one job could not move, so that each attempt starts with the most promising ones. */
 export class TargetHistory {
@@ -13,8 +13,8 @@ export class TargetHistory {
   }
 
   /** Records that a node has declined the job, or that a move which it had `accepted` has failed. */
-  record(id: number, reason: string, accepted: boolean): void {
-    if (isCpuMismatch(reason)) this.#otherCpus.add(id);
+  record(id: number, code: DeclineCode | undefined, accepted: boolean): void {
+    if (code === "cpu") this.#otherCpus.add(id);
     else if (accepted) {
       this.#otherCpus.delete(id);
       this.#failures.set(id, (this.#count += 1));

@@ -97,6 +97,7 @@ export class Placement {
     const ahead = this.#waiting.ahead(job);
     const result = ahead === undefined || this.#isTooLarge(request) ? await job.attempt() : ahead;
     if (result.kind !== "blocked") return result;
+    if (job.ticket !== undefined) job.ticket.blocked = () => this.#waiting.ahead(job);
     options.waits?.(`waiting: ${result.message}`, result.isGuess);
     return await this.#waiting.wait(job, result);
   }
@@ -231,7 +232,10 @@ export class Placement {
           : this.#queued.attempt({ ...request, turn, isUrgent: isNested }, offers));
       if (placed.kind !== "nowhere" || passes === undefined) return placed;
       const isGuess = choice.needs.script !== undefined && lacksGuessedMemory(choice, answers);
-      return { kind: "blocked", message: placed.message, isGuess };
+      const isBusy = refusalsOf(choice, answers).some(
+        ({ refusal }) => passingRefusals.has(refusal) && !absences.has(refusal),
+      );
+      return { kind: "blocked", message: placed.message, isGuess, isAway: placed.isAway === true && !isBusy };
     };
     this.#lastOrder += 1;
     const order = ticket === undefined ? this.#lastOrder : (ticket.order ??= this.#lastOrder);

@@ -59,6 +59,8 @@ export type Ticket = {
   order?: number;
   /** The time of the first placement, by the clock of placement. */
   submittedAtMs?: number;
+  /** Returns why the job's queue does not move at present. Placement sets it when the job begins to wait. */
+  blocked?: () => { message: string; isAway: boolean } | undefined;
   /**
    * True if a running job depends on this job, for example through a pipe. The running job may be unable to finish
    * until this job starts.

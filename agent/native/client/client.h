@@ -22,6 +22,7 @@ struct run_loss {
   int output_error; /* the errno with which writing the command's output has failed, or 0 */
   char nodes[4096]; /* comma-separated names of the nodes that failed; a retry excludes them */
   char reason[512]; /* why the agent has refused the command, or has kept it on this machine */
+  char locale[256];   /* how the locales of the nodes differ, if that has kept a recipe line on this machine */
   char warning[320];  /* the agent's last warning about the chosen node */
   int64_t started_ms; /* the monotonic time at which the command started, after any wait for a slot */
 };

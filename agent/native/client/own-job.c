@@ -156,3 +156,15 @@ int own_job_refuse(const char *format, ...) {
   getrusage(RUSAGE_CHILDREN, &inherited);
   return own_job_end((struct job_end){.status = W_EXITCODE(STATUS_FAILED, 0), .not_started = true, .reason = reason});
 }
+
+void own_job_report_unwritten(int error) {
+  struct buffer request = {0};
+  char reason[200];
+  snprintf(reason, sizeof reason, "cannot write its output: %s", strerror(error));
+  json_text(&request, "kind", "end");
+  json_text(&request, "outcome", "exited");
+  json_number(&request, "status", STATUS_FAILED);
+  json_text(&request, "reason", reason);
+  json_flag(&request, "confirm", true);
+  notify_agent(&request, -1, CONFIRMATION_MS);
+}

@@ -33,6 +33,9 @@ int own_job_end(struct job_end end);
 /* Prints why the job cannot start, and ends it. Returns the exit status. */
 int own_job_refuse(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* Reports that the output of a job on another node could not be written, with this errno. */
+void own_job_report_unwritten(int error);
+
 /* Waits until an agent accepts connections. Returns false if none has for an hour. */
 bool await_agent(void);
 

@@ -35,10 +35,12 @@ static void take_moved(struct run *run, const char *node) {
   loss->moves++;
 }
 
-/* The payload has the reason, a NUL and the job's ID. */
 static void take_home(struct run *run, const char *payload, size_t length) {
   const size_t reason = strnlen(payload, length);
-  if (reason + 1 < length && !run->options->task) own_job_set_id(payload + reason + 1);
+  const char *id = reason < length ? payload + reason + 1 : "";
+  const size_t locale = reason + strlen(id) + 2;
+  if (id[0] != '\0' && !run->options->task) own_job_set_id(id);
+  snprintf(run->loss->locale, sizeof run->loss->locale, "%s", locale < length ? payload + locale : "");
   snprintf(run->loss->reason, sizeof run->loss->reason, "%s", payload);
   if (run->options->verbose) say("running locally: %s", payload);
   run->outcome = OUTCOME_HOME;
@@ -64,9 +66,9 @@ static void take_lost(struct run *run, const char *payload, size_t length) {
 }
 
 /* A list shows a warning itself, because its user may never read the task's log. */
-static void take_note(struct run *run, const char *text, size_t length) {
-  if (run->options->task && sscanf(text, "mexec: warning: %319[^\n]", run->loss->warning) == 1) return;
-  run_take_output(run, 1, (const uint8_t *)text, length);
+static void take_warning(struct run *run, const char *text) {
+  if (run->options->task) snprintf(run->loss->warning, sizeof run->loss->warning, "%s", text);
+  else say("warning: %s", text);
 }
 
 /* Handles one frame from the agent. The caller puts a NUL after `payload`, so that it can be used as a string. */
@@ -94,7 +96,8 @@ static void take_frame(struct run *run, uint8_t type, const uint8_t *payload, si
       return;
     case FRAME_LOST: take_lost(run, (const char *)payload, length); return;
     case FRAME_TEXT: run_take_output(run, 0, payload, length); return;
-    case FRAME_NOTE: take_note(run, (const char *)payload, length); return;
+    case FRAME_NOTE: run_take_output(run, 1, payload, length); return;
+    case FRAME_WARNING: take_warning(run, (const char *)payload); return;
     case FRAME_DONE:
       run->outcome = OUTCOME_DONE;
       run->value = length > 0 ? payload[0] : 0;

@@ -181,6 +181,9 @@ int run_command(const struct run_options *options) {
       pump_once(&run);
     }
     drain_outputs(&run);
+    /* The agent records a success when the connection closes, so the report must come first. A list or a build reports for itself. */
+    const bool has_succeeded = (run.outcome == OUTCOME_EXIT || run.outcome == OUTCOME_DONE) && run.value == 0;
+    if (has_succeeded && run.write_failed && !options->task && !options->recipe) own_job_report_unwritten(run.loss->output_error);
     if (run.outcome == OUTCOME_HOME && !options->task && !options->recipe) own_job_keep_connection(run.socket);
     else close(run.socket);
     if (run.started && options->detach) {

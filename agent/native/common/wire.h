@@ -24,7 +24,7 @@ enum frame {
   FRAME_CLOSED = 8,   /* u8 stream: the reader of this output has closed it */
 
   /* From the agent to the client. FRAME_STDOUT to FRAME_EXIT are forwarded from the job. */
-  FRAME_HOME = 16,         /* the client must run the job locally; text: the reason */
+  FRAME_HOME = 16,         /* the client must run the job locally: reason, NUL, job ID, NUL, how the nodes' locales differ if they do */
   FRAME_STARTED = 17,      /* job ID, NUL, node name, NUL; then "peek" if the node obeys PROCESS_STDIN_PEEKED */
   FRAME_STDOUT = 18,
   FRAME_STDERR = 19,
@@ -39,6 +39,7 @@ enum frame {
   FRAME_MOVED = 28,        /* text: the node on which a migratable job now runs */
   FRAME_JOB = 29,          /* text: the ID of a build or list */
   FRAME_WAITING = 30,      /* a detached job has been accepted, and waits for a node */
+  FRAME_WARNING = 31,      /* text: a warning about the job's node */
 
   /* Agent to mexecd. */
   FRAME_SPAWN = 128,      /* u32 uid, u32 gid, u32 n, n × u32 groups, then PROCESS */

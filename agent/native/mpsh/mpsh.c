@@ -107,9 +107,9 @@ static void report_loss(const struct line *line, const struct attempt *attempt, 
 
 /* Returns true if the agent has declined the line because of its locale, which asking again cannot change. */
 static bool lacks_locale(const struct run_loss *loss, struct question *question) {
-  const char *reason = loss->declined ? strstr(loss->reason, "the locale") : NULL;
-  if (reason != NULL) snprintf(question->detail, sizeof question->detail, "%.255s", reason);
-  return reason != NULL;
+  if (!loss->declined || loss->locale[0] == '\0') return false;
+  snprintf(question->detail, sizeof question->detail, "%s", loss->locale);
+  return true;
 }
 
 /* Runs the line on a node without observing it, and ends as it does. Returns only if no node has started it. */

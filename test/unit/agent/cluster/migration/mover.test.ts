@@ -6,10 +6,10 @@ import { moveMessage } from "../../../../../agent/cluster/migration/protocol.ts"
 import { TargetHistory } from "../../../../../agent/cluster/migration/target-history.ts";
 import { testMember } from "../../../../support/cluster/peer-pair.ts";
 
-type Reply = { accepts: boolean; reason: string };
+type Reply = { accepts: boolean; reason: string; code?: string };
 
 const fails = { accepts: true, reason: "criu restore failed: Can't open file" };
-const newerCpu = { accepts: false, reason: "its CPU has an XSAVE size of 2696 bytes, not 832" };
+const newerCpu = { accepts: false, code: "cpu", reason: "its CPU has an XSAVE size of 2696 bytes, not 832" };
 const full = { accepts: false, reason: "it has too little memory" };
 
 /** Returns a function that attempts one move and returns the nodes that got an offer. Node 1 is the least loaded, then node 2, and so on. */
@@ -28,10 +28,11 @@ function drain(replies: readonly Reply[]): () => Promise<number[]> {
     say: () => undefined,
     open: async (id: number) => {
       asked.push(id);
-      const { accepts, reason } = replies[id - 1];
+      const { accepts, reason, code } = replies[id - 1];
       const channel = { send: () => true, destroy: () => undefined, onMessage: undefined };
       setImmediate(() => {
         if (accepts) channel.onMessage(moveMessage.accepted, Buffer.alloc(0));
+        if (code) channel.onMessage(moveMessage.declineCode, Buffer.from(code));
         channel.onMessage(moveMessage.declined, Buffer.from(reason));
       });
       return channel;
@@ -83,9 +84,9 @@ test("an attempt asks at most eight nodes, apart from those whose CPU it has jus
 
 test("CRIU's refusal of a CPU puts that node last, and does not prevent a later pre-dump", () => {
   const history = new TargetHistory();
-  history.record(1, "n001: criu restore failed: cpu: CPU xsave size mismatch (832/2440)", true);
+  history.record(1, "cpu", true);
   assert.equal(history.hasFailed, false);
-  history.record(2, "criu pre-dump failed: killed by SIGKILL", true);
+  history.record(2, undefined, true);
   assert.equal(history.hasFailed, true);
   assert.deepEqual(history.sorted([{ id: 1 }, { id: 2 }, { id: 3 }]), [{ id: 3 }, { id: 2 }, { id: 1 }]);
 });
