@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
 import { execa } from "execa";
@@ -73,20 +73,31 @@ it("a job waits for a busy node, unless that cannot run it", timeLimit(120), asy
   assert.deepEqual(await nodesOf(ids), ["n002", "n002"]);
 });
 
-it("--detach is refused while the agent stays away, and waits for its return", timeLimit(120), async () => {
-  writeFileSync(join(cluster.shared, "one-task"), "true\n");
-  const files = readdirSync(cluster.shared);
-  await cluster.end(1);
-  const lines = ["mexec -d true", "mexec -d --list one-task"];
-  for (const { stdout, stderr, exitCode } of await Promise.all(lines.map(bash))) {
-    assert.deepEqual([stdout, exitCode], ["", 255]);
-    assert.match(stderr, /the agent of this machine is not running/);
-  }
-  assert.deepEqual(readdirSync(cluster.shared), files);
+it(
+  "jobs wait for an agent that restarts, and --detach is refused if it stays away",
+  timeLimit(120),
+  async () => {
+    writeFileSync(join(cluster.shared, "one-task"), "true\n");
+    const files = readdirSync(cluster.shared);
+    await cluster.end(1);
+    const lines = ["mexec -d true", "mexec -d --list one-task"];
+    for (const { stdout, stderr, exitCode } of await Promise.all(lines.map(bash))) {
+      assert.deepEqual([stdout, exitCode], ["", 255]);
+      assert.match(stderr, /the agent of this machine is not running/);
+    }
+    assert.deepEqual(readdirSync(cluster.shared), files);
+    assert.match((await bash("mexec -v true")).stderr, /running locally: no agent/);
 
-  const waiting = Promise.all(lines.map(bash));
-  await until("both wait", () => cluster.processes("mexec\0-d\0").length >= 2);
-  cluster.start(1, "/dev/null");
-  const ids = (await waiting).map(({ stdout }) => stdout).join(" ");
-  assert.deepEqual(await nodesOf(ids), ["n002", "n002"]);
-});
+    cluster.start(1, "/dev/null");
+    await cluster.knows(1, "1:alive");
+    await cluster.end(1);
+    await until("the socket is gone", () => !existsSync(join(cluster.place, "agent-1.sock")));
+    const waiting = Promise.all(lines.map(bash));
+    const attached = Promise.all(["mexec -v true", "mexec -v --list one-task -o attached"].map(bash));
+    await until("they wait", () => cluster.processes("mexec\0-v\0").length >= 2);
+    cluster.start(1, "/dev/null");
+    for (const { stderr } of await attached) assert.match(stderr, /on n002/);
+    const ids = (await waiting).map(({ stdout }) => stdout).join(" ");
+    assert.deepEqual(await nodesOf(ids), ["n002", "n002"]);
+  },
+);

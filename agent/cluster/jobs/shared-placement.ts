@@ -82,16 +82,17 @@ function onSuitableNode(place: Placer, deps: Deps): Placer {
         ? []
         : [`${directory?.path} is not shared with ${without.size} of the other machines`];
     const mustStay = ties !== undefined || locales !== undefined || directory?.required === true;
+    const leavesHead = mustStay && request.home === "prefer" && homeOf(deps)?.role === "head";
+    const waitsOnlyForOthers = leavesHead || ties?.cannotStay === true;
     for (let misses = 0; misses < maxMisses; misses += 1) {
       const nodes = without.size === 0 ? request.nodes : namesExcept(without, request.nodes, allMembers());
       if (nodes?.length === 0) break;
       const narrowed = nodes === undefined ? request : { ...request, nodes };
-      const placed = await placeUnlessFutile(place, narrowed, options, async () => {
-        const waitsOnlyForOthers = ties?.cannotStay === true || homeOf(deps)?.role === "head";
-        return mustStay && waitsOnlyForOthers
-          ? await commonMiss(awaitedNodes(narrowed, deps), check)
-          : undefined;
-      });
+      const placed = waitsOnlyForOthers
+        ? await placeUnlessFutile(place, narrowed, options, () =>
+            commonMiss(awaitedNodes(narrowed, deps), check),
+          )
+        : await place(narrowed, options);
       if (typeof placed === "string") return await stay([placed]);
       // The nodes that are left in a range can be down or drained.
       if (placed.kind === "nowhere" && placed.ahead === undefined && without.size > 0 && !mustStay) break;

@@ -2,7 +2,6 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <poll.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -14,22 +13,10 @@
 
 #include "client.h"
 
-static const char usual_socket[] = "/run/provision/agent.sock";
-
-static const char *agent_socket(void) {
+const char *agent_socket(void) {
   /* Tests and labs set this variable to use another agent. That is safe, because it gives the user no additional rights. */
   const char *path = getenv("PROVISION_AGENT_SOCKET");
-  return path == NULL || path[0] == '\0' ? usual_socket : path;
-}
-
-bool is_agent_installed(void) {
-  char ids[PATH_MAX];
-  const int error = errno;
-  /* An agent creates this file when it starts (agent/cluster/jobs/job-ids.ts). Before that, a node has the agent's configuration. */
-  snprintf(ids, sizeof ids, "%s.ids", agent_socket());
-  const bool is_installed = access(ids, F_OK) == 0 || (agent_socket() == usual_socket && access("/etc/provision/agent.json", F_OK) == 0);
-  errno = error;
-  return is_installed;
+  return path == NULL || path[0] == '\0' ? USUAL_AGENT_SOCKET : path;
 }
 
 int connect_agent(void) {

@@ -60,8 +60,8 @@ unsigned require_cores(const struct run_options *options);
 /* Connects to the agent. Returns the socket, or -1 with errno set. */
 int connect_agent(void);
 
-/* Returns whether this machine has an agent, even if that is not running. */
-bool is_agent_installed(void);
+#define USUAL_AGENT_SOCKET "/run/provision/agent.sock"
+const char *agent_socket(void);
 
 /* Sends one request and prints the response. Returns the exit status. */
 int ask_agent(const struct buffer *request);

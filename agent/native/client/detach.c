@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../mexecd/endpoint.h"
+#include "agent-absence.h"
 #include "architecture.h"
 #include "own-job.h"
 #include "query.h"
@@ -24,10 +23,6 @@
 
 /* The name of a process that has left its caller. agent/cluster/jobs/processes.ts knows it too. */
 #define BACKGROUND_NAME "mexec-detached"
-
-/* An agent is away for a few seconds when it restarts, alone or with the head. */
-#define AGENT_WAIT_MS 15000
-#define AGENT_CHECK_MS 100
 
 static int caller = -1; /* the pipe on which the caller's process waits */
 static bool has_returned;
@@ -66,25 +61,11 @@ static void remove_unused_output(void) {
   if (!has_returned && output.is_created) unlink(output.path);
 }
 
-/* An agent accepts connections before it knows its cluster, so only an answer shows that it is back. */
-static bool agent_answers(void) {
-  struct buffer request = {0}, reply = {0};
-  json_text(&request, "kind", "shared");
-  const bool has_answered = query_agent(&request, &reply);
-  free(reply.data);
-  return has_answered;
-}
-
 void detach_refuse_without_agent(void) {
   if (!detach_has_begun() || !is_agent_installed()) return;
   say("cannot submit the job: the agent of this machine is not running\n"
       "try: systemctl status provision-agent (on a node), provision status (on the head)");
   exit(STATUS_FAILED);
-}
-
-static void await_installed_agent(void) {
-  const int64_t until_ms = monotonic_ms() + AGENT_WAIT_MS;
-  while (is_agent_installed() && !agent_answers() && monotonic_ms() < until_ms) poll(NULL, 0, AGENT_CHECK_MS);
 }
 
 void detach_begin(char **arguments) {

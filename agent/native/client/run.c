@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent-absence.h"
 #include "architecture.h"
 #include "detach.h"
 #include "own-job.h"
@@ -171,9 +172,14 @@ int run_command(const struct run_options *options) {
         say("cannot reach other nodes: no agent is running on this machine: %s", strerror(errno));
         return STATUS_FAILED;
       }
+      signals_put_back(ignored);
+      /* The moment of its submission must not decide that a job runs on the head. */
+      if (!options->recipe && await_restarting_agent()) {
+        signals_catch();
+        continue;
+      }
       require_cores(options);
       if (options->verbose) say("running locally: no agent is running on this machine (%s)", strerror(errno));
-      signals_put_back(ignored);
       return run_at_home(&run);
     }
     while (run.outcome == OUTCOME_NONE) {

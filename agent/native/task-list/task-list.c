@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../client/agent-absence.h"
 #include "../client/architecture.h"
 #include "../client/detach.h"
 #include "../client/own-job.h"
@@ -44,6 +45,8 @@ static void use_this_machine(struct dispatch *dispatch) {
 static void find_machines(struct dispatch *dispatch) {
   struct capacity *capacity = &dispatch->capacity;
   dispatch->job.task = capacity_connect(capacity, &dispatch->job, dispatch->list->path, dispatch->working_directory);
+  if (!dispatch->job.task && !dispatch->list->detach && await_restarting_agent())
+    dispatch->job.task = capacity_connect(capacity, &dispatch->job, dispatch->list->path, dispatch->working_directory);
   if (!dispatch->job.task) use_this_machine(dispatch);
   while (capacity->agent >= 0 && !capacity->is_known) capacity_read(capacity);
   if (!dispatch->job.task || capacity->is_known) return;
