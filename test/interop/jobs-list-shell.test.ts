@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
 import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
-import { ListDirectory, type ListReport } from "../support/jobs/task-list.ts";
+import { appendTo, ListDirectory, type ListReport } from "../support/jobs/task-list.ts";
 import { timeLimit } from "../support/general/time-limit.ts";
 import { until } from "../support/general/until.ts";
 
@@ -227,7 +227,7 @@ describe("a node that fails tasks", timeLimit(170), () => {
       ...Array.from(
         { length: count },
         (_, index) =>
-          `echo ${index + 1} >>ran; ${healthy} || exit 1; until [ $(wc -l <ran) -gt 3 ]; do sleep 0.1; done; ${end}`,
+          `echo ${index + 1} ${appendTo("ran")}; ${healthy} || exit 1; until [ $(wc -l <ran) -gt 3 ]; do sleep 0.1; done; ${end}`,
       ),
     );
   const repeated = (list: ListDirectory): string[] =>

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
+import { until } from "../support/general/until.ts";
 import { ListDirectory, type ListReport } from "../support/jobs/task-list.ts";
 
 /** How `mexec --list` notices that its finished tasks are stale. No agent runs. Needs root and a C compiler. */
@@ -141,4 +142,88 @@ test("a journal without settings resumes, and notices later changes", async () =
   assert.deepEqual(await changes(list, "touch repaired; echo >>simulate; mexec --list list -e A=1"), []);
   assert.deepEqual(list.lines("ran"), ["a"]);
   assert.deepEqual(await changes(list, "echo >>simulate; mexec --list list -e A=1"), ["./simulate"]);
+});
+
+test("a variable counts if a script takes it from the environment", async () => {
+  const list = listOf("#!/bin/bash", "FIXED=1 SIZE=1 ./run", "env FIXED=2 ./run", "work");
+  list.write("inner", "echo $((STEPS * 2)) ${#NAME} ${DATA_PATH%/} $TEMP");
+  const script = "OWN=1; echo $OWN $FIXED ${SIZE:-3} $USER $LD_LIBRARY_PATH; sh inner";
+  const run = "work() { echo $MODE; }; export -f work; mexec --list list";
+  await succeed(list, `${program("run", script)}; ${run}`);
+  const unrelated = "OWN=2 FIXED=3 OTHER=1 USER=b LD_LIBRARY_PATH=/none TEMP=/var/tmp";
+  assert.deepEqual(await changes(list, `export ${unrelated}; ${run}`), []);
+  const names = ["DATA_PATH", "MODE", "NAME", "SIZE", "STEPS", "TEMP"];
+  const changed = await changes(list, `export ${names.map((name) => `${name}=2`).join(" ")}; ${run}`);
+  assert.deepEqual(
+    changed.toSorted(),
+    names.map((name) => `$${name}`),
+  );
+});
+
+test("a file that a line reads by redirection counts by its content, and a huge one by its time", async () => {
+  const list = listOf("cat <step.ini", "head -c1 <huge", "cat </proc/uptime </dev/null", "grep b <failing");
+  await list.bash("echo a >step.ini; echo a >failing; truncate -s 1G huge; mexec --list list");
+  const same = "cp step.ini new; mv new step.ini; chmod 600 huge; echo b >failing";
+  assert.deepEqual(await changes(list, `${same}; mexec --list list`), []);
+  const edit = "echo b >new; touch -r step.ini new; mv new step.ini; touch -d 2020-01-01 huge";
+  assert.deepEqual(await changes(list, `${edit}; mexec --list list`), ["./step.ini", "./huge"]);
+});
+
+test("files that the tasks write do not count, also if they exist from an earlier run", async () => {
+  const list = listOf(
+    "date +%N >direct; cat <direct",
+    "./write early",
+    "cat <early",
+    "./write own && cat <own",
+    "cat <later && ./write later",
+    "./write each && cat <each # 1",
+    "./write each && cat <each # 2",
+  );
+  await succeed(list, `${program("write", 'echo "# $(date +%N)" >$1')}; touch later`);
+  for (const options of ["-j1", "", "-j1 --fresh", ""])
+    assert.deepEqual(await changes(list, `mexec --list list ${options}`), [], options);
+  list.write("Makefile", ".PHONY: built\nbuilt:\n\t./write $@\n");
+  list.write("list", "./write own && sh own\nmake -s && sh built\nmake -s && sh built");
+  assert.deepEqual(await changes(list, "touch built; mexec --list list --fresh -j3"), []);
+});
+
+/** Runs a list whose tasks call `sh gate`, and a script as soon as this many of them wait there. */
+async function changeDuringRun(list: ListDirectory, options: string, waiting: number, script: string) {
+  list.write("gate", "echo a >>waiting; until [ -e open ]; do sleep 0.05; done");
+  const running = list.run(`${options} --json`);
+  await until("the tasks wait", () => list.lines("waiting").length === waiting);
+  await succeed(list, `${script}; touch open`);
+  const { exitCode, stdout, stderr } = await running;
+  const { done, changed } = JSON.parse(stdout) as ListReport;
+  return { exitCode, done, changed, stderr };
+}
+
+test("a program that changes during the run stops the list, whose results stay stale", async () => {
+  const list = listOf(...[1, 2, 3, 4].map((number) => `./run ${number}`));
+  await succeed(list, `${program("run", "sh gate; ./simulate")}; ${program("simulate")}; cp simulate old`);
+  const stopped = await changeDuringRun(list, "-j2", 2, program("simulate", "true"));
+  assert.partialDeepStrictEqual(stopped, { exitCode: 255, done: 2, changed: ["./simulate"] });
+  assert.match(stopped.stderr, /stopping: \.\/simulate has changed[^]*try: --fresh/);
+  assert.deepEqual(await changes(list, "cp old simulate; mexec --list list"), ["./simulate"]);
+  await succeed(list, "mexec --list list --keep-finished && mexec --list list");
+});
+
+test("a change during the run is noticed wherever results could be mixed, and only there", async () => {
+  const edit = "echo : >>file";
+  for (const [lines, options, waiting, script, done, exitCode] of [
+    [["sh gate <file", "sh gate <file", "cat <file"], "-j2", 2, edit, 2, 255],
+    [["sh file", "sh gate", "sh file"], "-j1", 1, edit, 2, 255],
+    [["sh file", "sh gate; sh file"], "-j1", 1, edit, 2, 255],
+    [["sh gate; cat <file", "sh gate; cat <file", "cat <file"], "-j1", 1, edit, 2, 255],
+    [["sh gate", "sh file"], "-j1", 1, edit, 2, 0],
+    [["sh file", "sh gate"], "-j1", 1, edit, 2, 0],
+    [["sh gate <file", "sh gate; sh file", "sh file"], "-j2", 2, "cp file new; mv new file", 3, 0],
+  ] as const) {
+    const list = listOf(...lines);
+    await succeed(list, "echo : >file");
+    const result = await changeDuringRun(list, options, waiting, script);
+    assert.partialDeepStrictEqual(result, { exitCode, done }, `${lines.join("\n")}\n${result.stderr}`);
+    const isStale = exitCode === 255 || lines[0] === "sh file";
+    assert.deepEqual(await changes(list, "mexec --list list"), isStale ? ["./file"] : [], lines.join("\n"));
+  }
 });

@@ -6,7 +6,7 @@ import { execa } from "execa";
 import type { JobRecord } from "../../agent/cluster/jobs/job-record.ts";
 import { type ClusterRack, createClusterRack } from "../support/cluster/cluster-rack.ts";
 import { longTest } from "../support/general/long-test.ts";
-import { ListDirectory } from "../support/jobs/task-list.ts";
+import { appendTo, ListDirectory } from "../support/jobs/task-list.ts";
 import { timeLimit } from "../support/general/time-limit.ts";
 import { until } from "../support/general/until.ts";
 
@@ -261,7 +261,9 @@ describe("a list", timeLimit(170), () => {
   });
 
   it("runs a long task for each core, and mkill stops it without counting them as done", async () => {
-    const list = onCluster(...Array<string>(6).fill("trap 'exit 0' TERM; echo a >>ran; sleep 61402 & wait"));
+    const list = onCluster(
+      ...Array<string>(6).fill(`trap 'exit 0' TERM; echo a ${appendTo("ran")}; sleep 61402 & wait`),
+    );
     const running = list.run();
     await until("three tasks run", () => sleepers() === 3);
     const listed = (await jobs()).find(({ command }) => command.join(" ") === "mexec --list list");
@@ -289,6 +291,31 @@ describe("a list", timeLimit(170), () => {
     const { stderr } = await list.run(`--jobs ${slots}`);
     assert.equal(stderr.match(/ran on this machine.*\/var\/tmp is not shared/g)?.length, 1, stderr);
     assert.deepEqual(new Set((await list.report()).tasks.map(({ node }) => node)), new Set(["n001"]));
+  });
+
+  it("keeps the lines that append to one file on one machine", async () => {
+    const machines = async (line: string, options = ""): Promise<(string | undefined)[]> => {
+      const list = onCluster(
+        ...[1, 2, 3, 4].map((number) => `sleep 0.3; ${line.replaceAll("§", `${number}`)}`),
+      );
+      list.write("append", 'echo a >>"$NAME.csv"\n');
+      const { stderr, exitCode } = await list.run(`--jobs 4 ${options}`);
+      assert.equal(exitCode, 0, stderr);
+      const names = [...new Set((await list.report()).tasks.map(({ node }) => node))];
+      assert.equal(/several lines append to \.\/all\.csv/.test(stderr), names.length === 1, stderr);
+      return names;
+    };
+    for (const line of ["echo § >>all.csv", "echo § | tee -a ./all.csv", "NAME=all sh append"])
+      assert.deepEqual(await machines(line), ["n001"], line);
+    assert.equal((await machines("echo § >>all.csv", "--nodes n002,n003")).length, 1);
+    const own = [
+      "echo a >>/dev/null 2>>/dev/stderr",
+      "echo a >>§.csv; echo b >>§.csv; echo c >>$$.csv",
+      "NAME=§ sh append",
+      "mkdir §; (cd §; NAME=all sh ../append)",
+      "(cd $(mktemp -dp .); echo a >>all.csv)",
+    ];
+    assert.equal((await machines(own.join("; "), "--nodes n002,n003")).length, 2);
   });
 
   it("stops with the reason if its tasks cannot start", async () => {
@@ -334,8 +361,24 @@ describe("a list", timeLimit(170), () => {
     assert.deepEqual([task?.state, task?.lost, task?.node], ["failed", true, "n003"]);
   });
 
+  it("moves the lines that append to one file together when their node is lost", async () => {
+    await cluster.end(3, "SIGTERM");
+    await start(3);
+    const list = onCluster(...Array<string>(2).fill(`echo a >>ran; ${waitFor("gate")}`));
+    const running = list.run("--nodes n002,n003");
+    await until("both tasks run", () => list.lines("ran").length === 2);
+    const lost = (await jobs()).some(({ node }) => node === "n002") ? 2 : 3;
+    await cluster.end(lost, "SIGTERM");
+    await until("both tasks run again", () => list.lines("ran").length === 4);
+    list.write("gate");
+    assert.equal((await running).exitCode, 0);
+    const other = lost === 2 ? "n003" : "n002";
+    assert.partialDeepStrictEqual((await list.report()).tasks, [{ node: other }, { node: other }]);
+    await start(lost);
+  });
+
   it("goes on when a node in --nodes is down, and when the local agent restarts", async () => {
-    const list = onCluster(...Array<string>(4).fill(`echo a >>ran; ${waitFor("gate")}`));
+    const list = onCluster(...Array<string>(4).fill(`echo a ${appendTo("ran")}; ${waitFor("gate")}`));
     await cluster.end(3, "SIGTERM");
     await cluster.knows(1, "3:left");
     const running = list.run("--nodes n002,n003");
@@ -360,7 +403,7 @@ async function interruptAndLoseNode(count: number): Promise<void> {
       const gate =
         number > 2 * third ? waitFor("after-loss") : number > third ? waitFor("after-interrupt") : ":";
       const work = failing.includes(number) ? "test -e repaired" : "true";
-      return `echo ${number} >>started; ${gate}; ${work} && echo result ${number}`;
+      return `echo ${number} ${appendTo("started")}; ${gate}; ${work} && echo result ${number}`;
     }),
   );
   const started = (): number[] =>

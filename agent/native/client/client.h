@@ -34,6 +34,7 @@ struct run_options {
   const char *directory;  /* NULL: the current directory */
   const char *output;     /* output file of a detached command */
   const char *part_of;    /* the ID of the build or list whose record covers this job, or NULL */
+  const char *stay;       /* why the job must run on this machine, or NULL */
   const char *target;     /* the make target, or NULL */
   const char *command;    /* name under which the agent records memory use; NULL: derived from the first argument */
   struct run_loss *loss;  /* output: collects the node and agent failures of all attempts; may be NULL */

@@ -97,7 +97,8 @@ static void find_ties(struct ties *ties) {
 }
 
 void ties_add(const struct run_options *options, struct buffer *request) {
-  if (options->recipe) return;
+  if (options->stay != NULL) json_text(request, "stay", options->stay);
+  if (options->recipe || options->stay != NULL) return;
   for (char **each = options->arguments; *each != NULL; each++) {
     const int descriptor = descriptor_in_path(*each);
     if (descriptor < 0) continue;

@@ -48,7 +48,7 @@ struct loop {
   int64_t paused_until_ms, connected_ms, kill_at_ms;
   int signals;
   sigset_t original_mask;
-  bool is_waiting, has_explained_home, has_warned, is_journal_broken;
+  bool is_waiting, has_explained_home, has_warned;
   char last_lost[128];
 };
 
@@ -71,10 +71,16 @@ static unsigned running_limit(const struct loop *loop) {
   return limit < MAX_RUNNING_TASKS ? limit : MAX_RUNNING_TASKS;
 }
 
-static void journal_failed(struct loop *loop) {
-  struct dispatch *dispatch = loop->dispatch;
-  if (!loop->is_journal_broken) report_note(&dispatch->progress, "stopping: cannot write %s/journal: %s", dispatch->journal.directory, strerror(errno));
-  loop->is_journal_broken = dispatch->has_failed = true;
+static void journal_failed(struct dispatch *dispatch) {
+  if (!dispatch->is_journal_broken) report_note(&dispatch->progress, "stopping: cannot write %s/journal: %s", dispatch->journal.directory, strerror(errno));
+  dispatch->is_journal_broken = dispatch->has_failed = true;
+}
+
+void dispatch_record_setting(struct dispatch *dispatch, const char *name, const char *value) {
+  struct buffer record = {0};
+  journal_format_setting(&record, name, value);
+  if (!dispatch->is_journal_broken && !journal_add_settings(&dispatch->journal, &record)) journal_failed(dispatch);
+  free(record.data);
 }
 
 static void take_refusal(struct loop *loop, struct task *task, const char *reason) {
@@ -86,9 +92,16 @@ static void take_refusal(struct loop *loop, struct task *task, const char *reaso
   dispatch->has_failed = true;
 }
 
+static struct task *next_task(const struct loop *loop) {
+  return loop->again_count > 0 ? loop->again[loop->again_count - 1] : &loop->dispatch->tasks.all[loop->dispatch->next];
+}
+
 static void start_task(struct loop *loop) {
   struct dispatch *dispatch = loop->dispatch;
-  struct task *task = loop->again_count > 0 ? loop->again[--loop->again_count] : &dispatch->tasks.all[dispatch->next++];
+  struct task *task = next_task(loop);
+  if (!watch_task_starts(dispatch, task)) return;
+  if (loop->again_count > 0) loop->again_count--;
+  else dispatch->next++;
   struct slot *slot = loop->slots;
   char log[PATH_MAX];
   while (slot->worker != 0) slot++;
@@ -99,6 +112,7 @@ static void start_task(struct loop *loop) {
   job.verbose = false;
   /* A refused task may fit only on the machines that it has avoided. */
   job.avoided = task->refusals == 0 ? machines_to_avoid(&dispatch->capacity.machines, task) : NULL;
+  if (task->shares_file) appenders_start(&dispatch->appenders, &dispatch->capacity.machines, &dispatch->progress, task, &job);
   task->is_due = false;
   task->result = RESULT_LEFT;
   task->log_line = task->line;
@@ -106,6 +120,8 @@ static void start_task(struct loop *loop) {
   const pid_t worker = worker_start(job, &dispatch->shell, task, log, &loop->original_mask);
   if (worker < 0) {
     take_refusal(loop, task, strerror(errno));
+    watch_task_ends(dispatch, task, false, 0);
+    if (task->shares_file) appenders_end(&dispatch->appenders, false);
     return;
   }
   *slot = (struct slot){.worker = worker, .task = task, .started_ms = monotonic_ms()};
@@ -139,9 +155,9 @@ static void record_result(struct loop *loop, const struct slot *slot, const stru
   if (task->result == RESULT_DONE) loop->mean_ms += (task->milliseconds - loop->mean_ms) / 8;
   ++*(task->result == RESULT_DONE ? &dispatch->progress.done : &dispatch->progress.failed);
   /* A record after an incomplete one would be joined to it. */
-  if (!loop->is_journal_broken && !journal_add(&dispatch->journal, task)) journal_failed(loop);
+  if (!dispatch->is_journal_broken && !journal_add(&dispatch->journal, task)) journal_failed(dispatch);
   if (dispatch->job.verbose) report_task(&dispatch->progress, &dispatch->journal, task);
-  if (!is_stopping(dispatch)) failing_nodes_count(dispatch, task, loss->node[0] == '\0' && loss->reason[0] != '\0');
+  if (!is_stopping(dispatch)) failing_nodes_count(dispatch, task, task->shares_file || (loss->node[0] == '\0' && loss->reason[0] != '\0'));
 }
 
 /* The log cannot hold the reason. Only a limit on the size of files would spare the other tasks. */
@@ -165,6 +181,8 @@ static void end_task(struct loop *loop, struct slot *slot, int status) {
   loop->running--;
   /* An interrupted task is not done even with status 0, because it may have caught the signal and stopped early. */
   if (loop->dispatch->stopped_by != 0) return;
+  watch_task_ends(loop->dispatch, slot->task, !loss->lost && status == 0, monotonic_ms() - slot->started_ms);
+  if (slot->task->shares_file) appenders_end(&loop->dispatch->appenders, loss->lost);
   if (loss->warning[0] != '\0' && !loop->has_warned) {
     loop->has_warned = true;
     report_note(&loop->dispatch->progress, "warning: %s", loss->warning);
@@ -267,7 +285,10 @@ static void check_capacity(struct loop *loop) {
   capacity_connect(capacity, &dispatch->job, dispatch->list->path, dispatch->working_directory);
 }
 
-static bool may_start(struct loop *loop) { return has_more(loop) && loop->running < running_limit(loop) && monotonic_ms() >= loop->paused_until_ms; }
+static bool may_start(struct loop *loop) {
+  if (!has_more(loop) || loop->running >= running_limit(loop) || monotonic_ms() < loop->paused_until_ms) return false;
+  return !next_task(loop)->shares_file || appenders_may_start(&loop->dispatch->appenders);
+}
 
 void dispatch_tasks(struct dispatch *dispatch) {
   static struct loop loop;
@@ -292,5 +313,5 @@ void dispatch_tasks(struct dispatch *dispatch) {
     if (dispatch->list->timeout_ms > 0) enforce_timeout(&loop);
     if (!is_stopping(dispatch)) loop.node_tests = failing_nodes_test(dispatch);
   }
-  if (!journal_close(&dispatch->journal)) journal_failed(&loop);
+  if (!journal_close(&dispatch->journal)) journal_failed(dispatch);
 }

@@ -18,7 +18,7 @@
 
 static const char *const result_names[RESULTS] = {"left", "done", "status", "signal", "lost", "timeout"};
 
-static _Noreturn void fail(const char *action, const char *path) {
+_Noreturn void journal_fail(const char *action, const char *path) {
   say("cannot %s %s: %s\ntry: --output DIR, to keep the logs and results in another directory", action, path, strerror(errno));
   exit(STATUS_FAILED);
 }
@@ -36,7 +36,7 @@ static void choose_directory(struct journal *journal, const struct journal_optio
   }
   if (length < MAX_OUTPUT_PATH) return;
   errno = ENAMETOOLONG;
-  fail("create", "the output directory");
+  journal_fail("create", "the output directory");
 }
 
 /* Returns the working directory as the header stores it. It is relative if it contains the journal, so that both can be moved together. */
@@ -44,7 +44,7 @@ static char *stored_directory(const struct journal *journal, const char *working
   char own[PATH_MAX];
   struct buffer text = {0};
   const size_t length = strlen(working);
-  if (realpath(journal->directory, own) == NULL) fail("open", journal->directory);
+  if (realpath(journal->directory, own) == NULL) journal_fail("open", journal->directory);
   if (strncmp(own, working, length) == 0 && (own[length] == '/' || own[length] == '\0')) {
     buffer_add8(&text, '.');
     for (const char *at = own + length; *at != '\0'; at++)
@@ -105,8 +105,8 @@ void journal_format_setting(struct buffer *records, const char *name, const char
   for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) buffer_add(records, parts[i], strlen(parts[i]));
 }
 
-void journal_add_settings(const struct journal *journal, const struct buffer *records) {
-  if (records->length > 0 && dprintf(fileno(journal->file), "%.*s", (int)records->length, (char *)records->data) < 0) fail("write the journal in", journal->directory);
+bool journal_add_settings(const struct journal *journal, const struct buffer *records) {
+  return records->length == 0 || dprintf(fileno(journal->file), "%.*s", (int)records->length, (char *)records->data) > 0;
 }
 
 void journal_forget_settings(struct journal *journal) {
@@ -165,7 +165,7 @@ static off_t read_journal(struct journal *journal, const char *path, bool fresh,
   }
   if (valid == 0) add_setting(journal, DIRECTORY_SETTING, journal->working_directory);
   qsort(journal->settings.data, setting_count(journal), sizeof(struct setting), compare_settings);
-  if (ferror(journal->file)) fail("read", path);
+  if (ferror(journal->file)) journal_fail("read", path);
   free(text);
   return valid;
 }
@@ -174,7 +174,7 @@ static void lock(const struct journal *journal, const char *path) {
   /* Unlike flock, this kind of lock is also effective between an NFS server and its clients. */
   struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
   if (fcntl(fileno(journal->file), F_OFD_SETLK, &whole) == 0) return;
-  if (errno != EAGAIN && errno != EACCES) fail("lock", path);
+  if (errno != EAGAIN && errno != EACCES) journal_fail("lock", path);
   say("this list is already running: another mexec is using %s\ntry: mps", journal->directory);
   exit(STATUS_FAILED);
 }
@@ -184,19 +184,19 @@ void journal_open(struct journal *journal, const struct journal_options *options
   choose_directory(journal, options, tasks);
   snprintf(path, sizeof path, "%s/journal", journal->directory);
   snprintf(logs, sizeof logs, "%s/logs", journal->directory);
-  if (!options->dry_run && mkdir(journal->directory, 0777) != 0 && errno != EEXIST) fail("create", journal->directory);
+  if (!options->dry_run && mkdir(journal->directory, 0777) != 0 && errno != EEXIST) journal_fail("create", journal->directory);
   const int file = open(path, O_CLOEXEC | O_NOFOLLOW | (options->dry_run ? O_RDONLY : O_RDWR | O_CREAT | O_APPEND), 0666);
   if (file < 0 && options->dry_run && errno == ENOENT) return;
-  if (file < 0) fail("open", path);
+  if (file < 0) journal_fail("open", path);
   journal->file = must(fdopen(file, "r"));
   if (!options->dry_run) lock(journal, path);
   journal->working_directory = stored_directory(journal, options->working_directory);
   const off_t valid = read_journal(journal, path, options->fresh, tasks);
   if (!options->dry_run) {
-    if (mkdir(logs, 0777) != 0 && errno != EEXIST) fail("create", logs);
-    if (ftruncate(file, valid) != 0) fail("write", path);
+    if (mkdir(logs, 0777) != 0 && errno != EEXIST) journal_fail("create", logs);
+    if (ftruncate(file, valid) != 0) journal_fail("write", path);
     /* The results that --fresh has discarded must not return after a power failure. */
-    if (valid == 0 && (dprintf(file, HEADER_START "%d\t%s\n", VERSION, journal->working_directory) < 0 || fdatasync(file) != 0)) fail("write", path);
+    if (valid == 0 && (dprintf(file, HEADER_START "%d\t%s\n", VERSION, journal->working_directory) < 0 || fdatasync(file) != 0)) journal_fail("write", path);
   }
 }
 

@@ -5,8 +5,8 @@
  * task's ID, its line number, the result, the exit status or signal, the node and the milliseconds. Tabs separate the fields. The last
  * result of a task counts.
  *
- * A line with "=", a name and a value is a setting: an option or the digest of a program, with which the results after it were made. A
- * reader that does not know settings skips them as damaged results, so they need no new version.
+ * A line with "=", a name and a value is a setting: an option or the version of a program or input, with which the results after it
+ * were made. A reader that does not know settings skips them as damaged results, so they need no new version.
  */
 #ifndef PROVISION_JOURNAL_H
 #define PROVISION_JOURNAL_H
@@ -48,13 +48,15 @@ void journal_open(struct journal *journal, const struct journal_options *options
 /* Returns the last setting with this name up to a position. For results from before the first, it returns that one, or NULL. */
 const struct setting *journal_setting(const struct journal *journal, const char *name, uint32_t position);
 void journal_format_setting(struct buffer *records, const char *name, const char *value);
-/* Exits with a message on failure. */
-void journal_add_settings(const struct journal *journal, const struct buffer *records);
 void journal_forget_settings(struct journal *journal);
 /* Returns the absolute form of a stored working directory. */
 const char *journal_resolve(const struct journal *journal, const char *stored, char path[PATH_MAX]);
 
+/* Exits with a message about errno. */
+_Noreturn void journal_fail(const char *action, const char *path);
+
 /* These return false with errno set on failure. */
+bool journal_add_settings(const struct journal *journal, const struct buffer *records);
 bool journal_add(const struct journal *journal, const struct task *task);
 bool journal_close(struct journal *journal);
 

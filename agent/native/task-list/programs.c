@@ -2,25 +2,21 @@
 #include "programs.h"
 
 #include <ctype.h>
-#include <fcntl.h>
-#include <inttypes.h>
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../client/environment.h"
+#include "../client/own-job.h"
 #include "../common/interpreters.h"
-#include "../client/ties.h"
+#include "../common/words.h"
 
 /* Each line can name other data files, and looking one up can take an NFS request. */
 #define MAX_GUESSES 4096
 
 static const char build_tools[] = "make gmake mpmake ninja cmake meson cargo go";
 static const char compilers[] = "cc c++ gcc* g++* clang* gfortran* mpicc mpicxx mpif90 nvcc";
-/* These differ between logins, and do not select the work. */
-static const char incidental_variables[] = "*PATH USER LOGNAME HOST HOSTNAME SHLVL OMP_NUM_THREADS MEXEC_* SLURM_*";
 
 /* The trees hold these, so that a lookup which has found nothing is remembered too. */
 struct lookup {
@@ -38,7 +34,7 @@ static struct lookup *lookup_of(void **tree, const char *key, bool *is_new) {
   return found;
 }
 
-static struct program *program_named(struct programs *programs, const char *name) {
+struct program *programs_named(struct programs *programs, const char *name) {
   bool is_new;
   struct lookup *lookup = lookup_of(&programs->by_name, name, &is_new);
   if (!is_new) return lookup->program;
@@ -49,61 +45,78 @@ static struct program *program_named(struct programs *programs, const char *name
 }
 
 /* A name below the working directory is relative, so that the directory can be moved. */
-static struct program *program_at(struct programs *programs, const char *path) {
+struct program *programs_at(struct programs *programs, const char *path) {
   const char *directory = programs->script.scope.directories[0];
   const size_t length = strlen(directory);
   const bool is_below = strncmp(path, directory, length) == 0 && path[length] == '/';
-  return program_named(programs, is_below ? script_format(&programs->script, ".%s", path + length) : path);
+  return programs_named(programs, is_below ? script_format(&programs->script, ".%s", path + length) : path);
 }
 
-static bool resolve(const struct programs *programs, const char *word, char path[PATH_MAX]) {
+bool programs_resolve(const struct programs *programs, const char *word, char path[PATH_MAX]) {
   const struct script_scope *scope = &programs->script.scope;
   unsigned index = scope->directory_count - 1;
   while (index > 0 && strstr(scope->directories[index], UNKNOWN_TEXT) != NULL) index--;
   return word[0] != '\0' && strstr(word, UNKNOWN_TEXT) == NULL && script_resolve(scope->directories[index], word, path);
 }
 
-static void add_use(struct programs *programs, struct program *program) {
+void programs_add_use(struct programs *programs, struct program *program) {
   program->is_ignored |= programs->has_built && program->is_compiled && strchr(program->name, '/') != NULL;
+  program->follows_build |= programs->has_built;
+  program->may_be_written |= programs->has_worked;
   programs->has_built |= program->builds;
-  if (programs->caller != NULL) buffer_add(&programs->caller->callees, &program, sizeof program);
-  else buffer_add(&programs->uses, &(struct program_use){programs->task, program}, sizeof(struct program_use));
+  variables_use(programs, program);
+  if (programs->caller == NULL) {
+    buffer_add(&programs->uses, &(struct program_use){programs->task, program}, sizeof(struct program_use));
+    return;
+  }
+  programs->caller->appends |= program->appends;
+  buffer_add(&programs->caller->callees, &program, sizeof program);
 }
 
-static void set_value(struct program *program, unsigned __int128 hash) {
-  snprintf(program->value, sizeof program->value, "%016" PRIx64 "%016" PRIx64, (uint64_t)(hash >> 64), (uint64_t)hash);
-}
-
-/* Many tasks can each have a link to one large program. The size stands for a program that can be run but not read. */
+/* Many tasks can each have a link to one large program. */
 static void digest_file(struct programs *programs, struct program *program, const char *path, const struct stat *status) {
-  static uint8_t bytes[CHUNK];
   bool is_new;
   struct lookup *same = lookup_of(&programs->by_inode, script_format(&programs->script, "%ju %ju", (uintmax_t)status->st_ino, (uintmax_t)status->st_dev), &is_new);
+  program->path = must(strdup(path));
   if (!is_new) {
+    program->stamp = same->program->stamp;
     strcpy(program->value, same->program->value);
     return;
   }
   same->program = program;
-  unsigned __int128 hash = HASH_START ^ (uint64_t)status->st_size;
-  const int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  for (ssize_t length; file >= 0 && (length = read(file, bytes, sizeof bytes)) > 0;) hash = hash_more(hash, bytes, (size_t)length);
-  if (file >= 0) close(file);
-  set_value(program, hash);
+  program->stamp = file_stamp(path, false);
+  version_of_program(path, program->value);
 }
 
 /* Notes what a script or a function runs. `text` is NULL for a file. */
 static void read_callees(struct programs *programs, struct program *program, const char *path, const char *text) {
   struct program *caller = programs->caller;
   const struct script_scope scope = programs->script.scope;
-  const bool had_built = programs->has_built;
+  const struct script_variable *inherited = programs->inherited;
+  const bool had_built = programs->has_built, had_worked = programs->has_worked;
   programs->caller = program;
+  programs->inherited = scope.variables;
   programs->has_built = false;
   if (text != NULL) script_read(&programs->script, text);
   else script_read_file(&programs->script, path, false);
   program->builds = programs->has_built;
   programs->has_built = had_built;
+  programs->has_worked = had_worked;
+  programs->inherited = inherited;
   programs->caller = caller;
   programs->script.scope = scope;
+}
+
+/* A script or function is read only once, unless it appends: the file can depend on each line's directory and variables. */
+static void find_appends(struct programs *programs, struct program *program, const char *path, const char *text) {
+  if (!program->appends || programs->task->result == RESULT_DONE) return;
+  struct program discarded = {0};
+  /* This ends a recursion. */
+  program->appends = false;
+  read_callees(programs, &discarded, path, text);
+  program->appends = true;
+  free(discarded.callees.data);
+  free(discarded.variables.data);
 }
 
 enum role { AS_PROGRAM, AS_SHELL_SCRIPT, AS_SOURCE };
@@ -112,24 +125,24 @@ static void use_file(struct programs *programs, struct program *program, const c
   char line[FIRST_LINE_BYTES];
   struct stat status;
   if (program->value[0] == '\0') {
-    strcpy(program->value, PROGRAM_MISSING);
+    strcpy(program->value, VERSION_MISSING);
     if (stat(path, &status) == 0 && S_ISREG(status.st_mode)) {
       digest_file(programs, program, path, &status);
       const bool is_text = script_first_line(path, line);
       program->is_compiled = !is_text && role == AS_PROGRAM;
       if (role == AS_SHELL_SCRIPT || (role == AS_PROGRAM && is_text && script_is_for_shell(line))) read_callees(programs, program, path, NULL);
     }
-  }
-  add_use(programs, program);
+  } else find_appends(programs, program, path, NULL);
+  programs_add_use(programs, program);
 }
 
 static void use_word(struct programs *programs, const char *word, enum role role) {
   char path[PATH_MAX];
-  if (!resolve(programs, word, path)) return;
-  struct program *program = program_at(programs, path);
+  if (!programs_resolve(programs, word, path)) return;
+  struct program *program = programs_at(programs, path);
   /* A shell also looks for its file in PATH. */
   const bool searches = role == AS_SHELL_SCRIPT && strchr(word, '/') == NULL && strspn(program->value, "0123456789abcdef") == 0;
-  if (searches && script_find(&programs->script, word, path)) program = program_at(programs, path);
+  if (searches && script_find(&programs->script, word, path)) program = programs_at(programs, path);
   use_file(programs, program, path, role);
 }
 
@@ -143,8 +156,8 @@ static void use_name(struct programs *programs, const char *name) {
   for (const char *rest = NULL; is_new && script_next_in_path(&programs->script, &rest, directory);) {
     if (!script_resolve(directory, name, path) || stat(path, &status) != 0 || !S_ISREG(status.st_mode) || access(path, X_OK) != 0) continue;
     if (is_own_command(name) || (is_system_directory(directory) && standard_kind(name) != PROGRAM_NONE)) break;
-    lookup->program = own_path == NULL ? program_named(programs, name) : program_at(programs, path);
-    lookup->program->is_ignored |= program_at(programs, path)->is_ignored;
+    lookup->program = own_path == NULL ? programs_named(programs, name) : programs_at(programs, path);
+    lookup->program->is_ignored |= programs_at(programs, path)->is_ignored;
     break;
   }
   if (lookup->program != NULL) use_file(programs, lookup->program, path, AS_PROGRAM);
@@ -154,11 +167,12 @@ static void use_program(struct programs *programs, const char *word) {
   const char *body = script_exported_function(&programs->script, word), *name = last_part(word);
   if (script_defines_function(&programs->script, word)) return;
   if (body != NULL) {
-    struct program *function = program_named(programs, script_format(&programs->script, "%s()", word));
+    struct program *function = programs_named(programs, script_format(&programs->script, "%s()", word));
     const bool is_new = function->value[0] == '\0';
-    if (is_new) set_value(function, hash_more(HASH_START, body, strlen(body)));
+    if (is_new) version_of_text(body, function->value);
     if (is_new) read_callees(programs, function, NULL, body);
-    add_use(programs, function);
+    else find_appends(programs, function, NULL, body);
+    programs_add_use(programs, function);
   } else if (name == word) use_name(programs, word);
   else if (!is_listed("/bin/* /usr/bin/*", word) || standard_kind(name) == PROGRAM_NONE) use_word(programs, word, AS_PROGRAM);
 }
@@ -172,7 +186,7 @@ static bool is_program(struct programs *programs, const char *word, bool is_laun
     if (!is_launched || !isalpha((unsigned char)word[0]) || strpbrk(word, "= ") != NULL) return false;
     if (standard_kind(word) != PROGRAM_NONE || is_interpreter(word)) return true;
   }
-  if (!resolve(programs, word, path)) return false;
+  if (!programs_resolve(programs, word, path)) return false;
   if (is_launched && strchr(word, '/') != NULL) return stat(path, &status) == 0 && S_ISREG(status.st_mode) && access(path, X_OK) == 0;
   if (programs->guesses >= MAX_GUESSES && tfind(&(struct lookup){.key = path}, &programs->by_word, compare_lookups) == NULL) return false;
   struct lookup *lookup = lookup_of(&programs->by_word, path, &is_new);
@@ -180,22 +194,8 @@ static bool is_program(struct programs *programs, const char *word, bool is_laun
   if (!is_new || (strchr(word, '/') == NULL && !script_find(&programs->script, word, path))) return lookup->program != NULL;
   if (stat(path, &status) != 0 || !S_ISREG(status.st_mode) || access(path, X_OK) != 0) return false;
   script_first_line(path, line);
-  if (strncmp(line, "#!", 2) == 0 || strncmp(line, "\177ELF", 4) == 0) lookup->program = program_at(programs, path);
+  if (strncmp(line, "#!", 2) == 0 || strncmp(line, "\177ELF", 4) == 0) lookup->program = programs_at(programs, path);
   return lookup->program != NULL;
-}
-
-static void note_output(struct programs *programs, const char *word) {
-  char path[PATH_MAX];
-  if (resolve(programs, word, path)) program_at(programs, path)->is_ignored = true;
-}
-
-static void note_outputs(struct programs *programs, char **words) {
-  const bool copies = is_listed("cp mv ln install rsync", last_part(words[0]));
-  for (char **each = words + 1; *each != NULL; each++) {
-    if (strcmp(each[-1], "-o") == 0 || strcmp(words[0], "tee") == 0 || (copies && each[1] == NULL)) note_output(programs, *each);
-    for (char **source = words + 1; copies && each[1] == NULL && source < each; source++)
-      note_output(programs, script_format(&programs->script, "%s/%s", *each, last_part(*source)));
-  }
 }
 
 static void take_shell(struct programs *programs, char **words, const char *input) {
@@ -214,10 +214,15 @@ static void take_shell(struct programs *programs, char **words, const char *inpu
 /* A file that a line sources is read only once, and therefore sets no variable for the rest of the line. */
 static void take_sourced(struct programs *programs, const char *word) {
   char path[PATH_MAX];
-  if (!resolve(programs, word, path) || script_is_of_system(path)) return;
+  if (!programs_resolve(programs, word, path) || script_is_of_system(path)) return;
   const bool is_in_script = programs->script.file != NULL && script_find(&programs->script, word, path);
   use_word(programs, word, is_in_script ? AS_SOURCE : AS_SHELL_SCRIPT);
   if (is_in_script) script_read_file(&programs->script, path, true);
+}
+
+/* Takes NAME=VALUE after env. */
+static void assign_for_launcher(struct programs *programs, const char *word) {
+  script_assign(&programs->script, script_keep(&programs->script, strndup(word, name_length(word))), strchr(word, '=') + 1);
 }
 
 static void take_words(struct programs *programs, char **words, const char *input) {
@@ -230,20 +235,25 @@ static void take_words(struct programs *programs, char **words, const char *inpu
   const enum program_kind kind = standard_kind(name);
   use_program(programs, words[0]);
   programs->has_built |= is_listed(build_tools, name);
-  if (is_listed(compilers, name)) note_output(programs, "a.out");
+  if (is_listed(compilers, name)) line_files_note_output(programs, "a.out");
   if (source != NULL) use_word(programs, source, AS_SOURCE);
   if (kind == PROGRAM_SHELL) take_shell(programs, words, input);
   if (kind == PROGRAM_SHELL || kind == PROGRAM_PLAIN || source != NULL || programs->script.is_stopped) return;
   const bool launches = kind == PROGRAM_LAUNCHER || is_runner(name) || (words[1] != NULL && is_listed("conda uv poetry", name) && strcmp(words[1], "run") == 0);
+  const struct script_scope scope = programs->script.scope;
   for (char **each = words + 1; *each != NULL; each++) {
+    if (kind == PROGRAM_LAUNCHER && is_assignment(*each)) assign_for_launcher(programs, *each);
     if (**each == '-' || strcmp(each[-1], "-o") == 0 || !is_program(programs, *each, launches)) continue;
-    note_outputs(programs, each);
-    if (!launches) use_program(programs, *each);
-    else {
+    line_files_take_arguments(programs, each);
+    if (launches) {
       take_words(programs, each, input);
-      return;
+      break;
     }
+    /* The command may also write the program, as strip does. */
+    programs->has_worked = true;
+    use_program(programs, *each);
   }
+  programs->script.scope = scope;
 }
 
 static void take_command(struct script *script, const struct script_command *command) {
@@ -251,57 +261,42 @@ static void take_command(struct script *script, const struct script_command *com
   const char *input = NULL;
   char **words = command->words;
   for (const struct redirection *each = command->redirections; each != NULL; each = each->next) {
-    if (each->kind == REDIRECT_OUTPUT) note_output(programs, each->text);
+    line_files_take_redirection(programs, each);
     if (each->kind == REDIRECT_INPUT) input = each->text;
   }
   while (*words != NULL && is_assignment(*words)) words++;
   if (*words == NULL) return;
-  note_outputs(programs, words);
+  line_files_take_arguments(programs, words);
   take_words(programs, words, input);
-}
-
-uint32_t variable_digest(char **environment, const char *name) {
-  unsigned __int128 hash = hash_more(HASH_START, name, strlen(name));
-  const char *value = NULL;
-  /* A shell takes the last of several values. */
-  for (char **each = environment; *each != NULL; each++) {
-    const bool is_named = variable_in((char *[]){*each, NULL}, name) != NULL || is_exported_function(*each, name);
-    if (is_named) value = strchr(*each, '=');
-  }
-  if (value != NULL) hash = hash_more(hash, value, strlen(value));
-  return (uint32_t)(hash ^ hash >> 32 ^ hash >> 64 ^ hash >> 96);
-}
-
-static void take_variable(struct script *script, const char *name, bool has_default) {
-  struct programs *programs = (struct programs *)script;
-  (void)has_default;
-  if (programs->caller != NULL || script_has_set(script, name, NULL)) return;
-  struct program *variable = program_named(programs, script_format(script, "$%s", name));
-  if (variable->value[0] == '\0') {
-    variable->is_ignored = is_session_variable(name) || is_temporary_variable(name) || is_listed(incidental_variables, name);
-    snprintf(variable->value, sizeof variable->value, "%08" PRIx32, variable_digest(script->environment, name));
-  }
-  add_use(programs, variable);
+  programs->has_worked |= !is_builtin(words[0]) && !is_listed("sleep mkdir", words[0]);
 }
 
 void programs_find(struct programs *programs, const struct tasks *tasks, char **environment, const char *directory) {
-  *programs = (struct programs){.script = {.on_command = take_command, .on_variable = take_variable, .environment = environment,
+  *programs = (struct programs){.script = {.on_command = take_command, .on_variable = variables_take, .environment = environment,
                                            .scope = {.directories = {directory}, .directory_count = 1}}};
   for (programs->task = tasks->all; programs->task < tasks->all + tasks->count; programs->task++) {
-    programs->has_built = false;
+    programs->has_built = programs->has_worked = false;
+    /* All tasks get the list's ID, so a name with it means one file. */
+    script_assign(&programs->script, JOB_VARIABLE, "$" JOB_VARIABLE);
     script_read(&programs->script, programs->task->command);
+    line_files_end_line(programs);
     script_reset(&programs->script);
   }
+  line_files_read_inputs(programs);
 }
 
 void programs_free(struct programs *programs) {
   struct program **all = (struct program **)programs->all.data;
   for (size_t i = 0; i < programs->all.length / sizeof *all; i++) {
     free(all[i]->callees.data);
+    free(all[i]->variables.data);
+    free(all[i]->path);
     free(all[i]);
   }
   free(all);
   free(programs->uses.data);
+  free(programs->line_inputs.data);
+  free(programs->line_arguments.data);
   tdestroy(programs->by_name, free);
   tdestroy(programs->by_word, free);
   tdestroy(programs->by_inode, free);

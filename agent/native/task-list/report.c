@@ -86,6 +86,11 @@ void report_summary(struct progress *progress, const struct journal *journal, co
   if (!dry_run && progress->done_before > 0) snprintf(earlier, sizeof earlier, " (%zu in earlier runs)", progress->done_before);
   report_note(progress, "%zu of %zu tasks done%s, %zu failed, %zu left; logs: %s/logs", totals.done, tasks->count, earlier, totals.failed, totals.left, journal->directory);
   if (dry_run) return;
+  if (progress->is_stale) {
+    report_note(progress, "the list has failed, because old and new results could be mixed");
+    fputs(STALE_REMEDY "\n", stderr);
+    return;
+  }
   if (progress->done_before == tasks->count) report_note(progress, "no task was run; use --fresh to run all of them again");
   else if (totals.done < tasks->count) report_note(progress, "run the list again to continue with the tasks that are not done");
   if (totals.done > 0 && totals.failed > 0) report_note(progress, "if you change a program or an option first, add --fresh to run all tasks, or --keep-finished");

@@ -5,10 +5,13 @@
 #include "journal.h"
 #include "machines.h"
 
+#define STALE_REMEDY "try: --fresh to run all tasks again, or --keep-finished to run only those that are not done"
+
 struct progress {
   size_t total, done, failed; /* `done` includes earlier runs; `failed` does not */
   size_t done_before;
   int64_t began_ms, shown_ms;
+  bool is_stale; /* a program or an input has changed during the run */
   bool is_shown; /* the terminal's last line is the progress line */
 };
 

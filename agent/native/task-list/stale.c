@@ -24,8 +24,10 @@ struct check {
   struct buffer records; /* for the journal */
 };
 
-static void add_change(struct check *check, const char *prefix, const char *name, size_t length) {
-  struct buffer *changes = &check->dispatch->changes;
+static const char *shown_name(const char *name) { return name + strspn(name, INPUT_PREFIX); }
+
+static void add_change(struct dispatch *dispatch, const char *prefix, const char *name, size_t length) {
+  struct buffer *changes = &dispatch->changes;
   char text[PATH_MAX], *copy;
   snprintf(text, sizeof text, "%s%.*s", prefix, (int)length, name);
   const size_t count = changes->length / sizeof copy;
@@ -45,13 +47,13 @@ static const struct setting *setting_for(const struct check *check, const char *
 /* The value of --env has a word NAME=DIGEST for each variable, with a space before it. */
 static void add_missing_variables(struct check *check, const char *variables, const char *others) {
   for (const char *at = variables; at[0] != '\0' && at[1] != '\0'; at += 1 + strcspn(at + 1, " "))
-    if (memmem(others, strlen(others), at, strcspn(at + 1, " ") + 1) == NULL) add_change(check, "--env ", at + 1, strcspn(at + 1, "= "));
+    if (memmem(others, strlen(others), at, strcspn(at + 1, " ") + 1) == NULL) add_change(check->dispatch, "--env ", at + 1, strcspn(at + 1, "= "));
 }
 
+static bool has_value(const struct setting *setting, const char *value) { return setting != NULL && strcmp(setting->value, value) == 0; }
+
 static void record(struct check *check, const char *name, const char *value) {
-  const struct setting *last = journal_setting(check->journal, name, UINT32_MAX);
-  /* A program that has been removed may return as it was. */
-  if (last == NULL || (strcmp(last->value, value) != 0 && strcmp(value, PROGRAM_MISSING) != 0)) journal_format_setting(&check->records, name, value);
+  if (!has_value(journal_setting(check->journal, name, UINT32_MAX), value)) journal_format_setting(&check->records, name, value);
 }
 
 static void check_option(struct check *check, const char *name, const char *value) {
@@ -62,7 +64,7 @@ static void check_option(struct check *check, const char *name, const char *valu
     const struct setting *before = setting_for(check, name, checked_for = task->position);
     if (before == NULL || strcmp(before->value, value) == 0) continue;
     if (strcmp(name, DIRECTORY_SETTING) == 0) check->other_directory = before->value;
-    if (strcmp(name, "--env") != 0) add_change(check, "", name, strlen(name));
+    if (strcmp(name, "--env") != 0) add_change(check->dispatch, "", name, strlen(name));
     else {
       add_missing_variables(check, value, before->value);
       add_missing_variables(check, before->value, value);
@@ -105,7 +107,7 @@ static void check_options(struct check *check) {
 /* A program that was missing when its task started, and whose task has succeeded, has been built by the tasks. */
 static void find_built(const struct check *check, struct program *program, uint32_t position) {
   const struct setting *before = journal_setting(check->journal, program->name, position);
-  program->is_ignored |= before != NULL && before->position <= position && strcmp(before->value, PROGRAM_MISSING) == 0;
+  program->is_ignored |= has_value(before, VERSION_MISSING) && before->position <= position;
 }
 
 static void check_program(struct check *check, struct program *program, uint32_t position) {
@@ -113,14 +115,24 @@ static void check_program(struct check *check, struct program *program, uint32_t
   program->checked_for = position;
   find_built(check, program, position);
   const struct setting *before = setting_for(check, program->name, position);
-  const bool is_comparable = !program->is_ignored && before != NULL && !is_listed(PROGRAM_MISSING, before->value) && !is_listed(PROGRAM_MISSING, program->value);
-  if (is_comparable && strcmp(before->value, program->value) != 0) add_change(check, "", program->name, strlen(program->name));
+  const bool is_comparable = !program->is_ignored && before != NULL && !has_value(before, VERSION_MISSING) && strcmp(program->value, VERSION_MISSING) != 0;
+  const char *name = shown_name(program->name);
+  if (has_value(before, VERSION_UNKNOWN) || (is_comparable && versions_differ(before->value, program->value)))
+    add_change(check->dispatch, "", name, strlen(name));
   struct program **callees = (struct program **)program->callees.data;
   for (size_t i = 0; i < program->callees.length / sizeof *callees; i++) check_program(check, callees[i], position);
 }
 
+static void record_program(struct check *check, const struct program *program) {
+  const struct setting *last = journal_setting(check->journal, program->name, UINT32_MAX);
+  const bool is_compared = program->value[0] != '\0' && !program->is_ignored;
+  if (has_value(last, VERSION_UNKNOWN)) record(check, program->name, is_compared ? program->value : VERSION_MISSING);
+  /* A program that has been removed may return as it was. */
+  else if (is_compared && (last == NULL || strcmp(program->value, VERSION_MISSING) != 0)) record(check, program->name, program->value);
+}
+
 static void check_programs(struct check *check) {
-  const struct dispatch *dispatch = check->dispatch;
+  struct dispatch *dispatch = check->dispatch;
   struct programs programs;
   programs_find(&programs, &dispatch->tasks, dispatch->shell.environment, dispatch->working_directory);
   const struct program_use *uses = (struct program_use *)programs.uses.data;
@@ -130,8 +142,9 @@ static void check_programs(struct check *check) {
   for (size_t i = 0; i < count; i++)
     if (uses[i].task->result == RESULT_DONE) check_program(check, uses[i].program, uses[i].task->position);
   struct program **all = (struct program **)programs.all.data;
-  for (size_t i = 0; i < programs.all.length / sizeof *all; i++)
-    if (all[i]->value[0] != '\0' && !all[i]->is_ignored) record(check, all[i]->name, all[i]->value);
+  for (size_t i = 0; i < programs.all.length / sizeof *all; i++) record_program(check, all[i]);
+  watch_begin(&dispatch->watch, &dispatch->tasks, &programs);
+  if (programs.shared_file != NULL) appenders_begin(&dispatch->appenders, programs.shared_file);
   programs_free(&programs);
 }
 
@@ -147,7 +160,7 @@ static void report_changes(const struct check *check, bool is_dry_run) {
   if (count > MAX_SHOWN_CHANGES) report_note(progress, "%s%zu more have changed; --dry-run --json names them", count == MAX_CHANGES ? "at least " : "", count - MAX_SHOWN_CHANGES);
   if (dispatch->list->keep_finished) return;
   report_note(progress, "%s, because old and new results would be mixed", is_dry_run ? "the list would be refused" : "no task was started");
-  fprintf(stderr, "try: --fresh to run all tasks again, or --keep-finished to run only those that are not done%s\n",
+  fprintf(stderr, STALE_REMEDY "%s\n",
           check->other_directory != NULL ? "; or continue there, or use --output DIR for separate results" : "");
 }
 
@@ -161,10 +174,17 @@ bool stale_check(struct dispatch *dispatch, bool is_dry_run) {
   const bool is_stale = dispatch->changes.length > 0, may_run = !is_stale || dispatch->list->keep_finished;
   if (is_stale) report_changes(&check, is_dry_run);
   if (is_stale) journal_format_setting(&check.records, KEPT, "");
-  if (may_run && !is_dry_run) journal_add_settings(check.journal, &check.records);
+  if (may_run && !is_dry_run && !journal_add_settings(check.journal, &check.records)) journal_fail("write the journal in", check.journal->directory);
   free(check.records.data);
   journal_forget_settings(check.journal);
   /* Each task is a fork of this process, and must not get slower with the length of the list. */
   malloc_trim(0);
   return may_run;
+}
+
+void stale_stop(struct dispatch *dispatch, const char *name) {
+  name = shown_name(name);
+  add_change(dispatch, "", name, strlen(name));
+  if (!dispatch->progress.is_stale) report_note(&dispatch->progress, "stopping: %s has changed while the list was running", name);
+  dispatch->progress.is_stale = dispatch->has_failed = true;
 }

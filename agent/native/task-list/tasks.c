@@ -26,8 +26,7 @@ static _Noreturn void reject(const char *path, const char *reason) {
   exit(STATUS_USAGE);
 }
 
-/* Each task is a fork of this process. Without this, the time for one fork would grow with the length of the list. */
-static void hide_from_children(const void *memory, size_t length) {
+void hide_from_children(const void *memory, size_t length) {
   const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
   const uintptr_t start = ((uintptr_t)memory + page - 1) / page * page, end = ((uintptr_t)memory + length) / page * page;
   if (start < end) madvise((void *)start, end - start, MADV_DONTFORK);

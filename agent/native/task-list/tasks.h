@@ -31,6 +31,7 @@ struct task {
   uint8_t value;     /* the exit status or the signal */
   uint8_t losses, refusals; /* counted within this run */
   bool needs_bash;
+  bool shares_file; /* it appends to a file to which another unfinished task appends too */
   bool is_due;      /* this run has yet to start it */
   bool may_repeat;  /* it has failed in this run, and may run again if its machine is the cause */
   bool is_repeated; /* it has been queued again for that reason */
@@ -46,6 +47,9 @@ struct tasks {
 /* Reads and checks a whole list; "-" is standard input. Exits with a message if it is unreadable or invalid. The lines and the tasks
  * are not mapped in child processes. It also chooses the shell, with `shell_option` as for shell_choose. */
 struct tasks tasks_read(const char *path, const char *shell_option, struct list_shell *shell);
+
+/* Leaves memory out of child processes. Each task is a fork of this one, and must not get slower with the length of the list. */
+void hide_from_children(const void *memory, size_t length);
 
 /* Returns NULL if the list has no such task. */
 struct task *tasks_find(const struct tasks *tasks, struct task_id id);

@@ -22,6 +22,9 @@ export type ListReport = {
   }[];
 };
 
+/** Returns a redirection whose file mexec cannot know, so that tasks which record their starts in one file are still spread. */
+export const appendTo = (file: string): string => `>>$(echo ${file})`;
+
 const user = { uid: 64_001, gid: 64_001 };
 
 /** A user's shared directory on the first member of a rack, with a list of tasks in the file `list`. */
