@@ -137,7 +137,7 @@ async function commonMiss(nodes: readonly Member[], check: NodeCheck): Promise<s
 }
 
 function refusal(reason: string): Place {
-  const message = `${reason}; use a shared directory, or --nodes '*' for the nodes' own files`;
+  const message = `${reason}; use a shared directory, or --nodes '*' for the nodes' local files`;
   return { kind: "nowhere", message, why: () => [] };
 }
 
