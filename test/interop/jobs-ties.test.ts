@@ -301,20 +301,8 @@ test("a program runs at home if the node has other libraries outside the distrib
   assert.match(stdout, /libvalue\.so \(a library of cached-library\) is not the same/);
 });
 
-test("--nodes all accepts the nodes' system, but not their other files", async () => {
-  const others = "mexec -n 'all,!n001'";
-  for (const words of ["cat $L/data", "touch $L/tmp/new", "./program localhost $L/data", "tool"]) {
-    const { exitCode, stderr } = await bash(`${others} ${words}`);
-    assert.equal(exitCode, 255, words);
-    assert.match(stderr, /is not (?:the same|shared).*--nodes '\*'/);
-  }
-  assert.equal((await bash("mexec -n '*,!n001' cat $L/data")).stdout, "node");
-  await assertStays({ "mexec -n all touch $L/tmp/new": "$L/tmp/new is not shared" });
-  await assertLeaves(
-    `${others} ./program /usr/bin/sync /etc/shadow /proc/cpuinfo localhost -march=native`,
-    `${others} ./program $L/early/node-tool "$L/early/*"`,
-    `PATH=$L/toolset:$PATH ${others} -C $L/tmp ${shared}/program`,
-  );
+test("--nodes all accepts the nodes' local files", async () => {
+  assert.equal((await bash("mexec -n 'all,!n001' cat $L/data")).stdout, "node");
 });
 
 test("variables that select local files keep a command at home, and those of a login do not", async () => {

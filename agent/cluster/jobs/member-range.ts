@@ -55,16 +55,6 @@ export function namesInRange(text: string, live: readonly Member[], all: readonl
   return names;
 }
 
-/** Returns true for a valid range such as `all` or `all,!n005`, which selects no machine by its name or group. */
-export function isRangeOfAll(text: string): boolean {
-  let namesMachines = false;
-  evaluate(text, ({ kind }, role) => {
-    namesMachines ||= role === "select" && kind !== "all";
-    return [];
-  });
-  return !namesMachines;
-}
-
 export function downError(names: readonly string[]): MemberRangeError {
   return new MemberRangeError(`${listOf(names)} ${names.length === 1 ? "is" : "are"} down or unreachable`);
 }

@@ -59,9 +59,7 @@ function onSuitableNode(place: Placer, deps: Deps): Placer {
       return result;
     };
     const stay = async (reasons: readonly string[]): Promise<Place> =>
-      ties?.cannotStay === true
-        ? refusal(reasons.at(-1) ?? "")
-        : finish(await place({ ...request, nodes: [node()] }, options), reasons, true);
+      finish(await place({ ...request, nodes: [node()] }, options), reasons, true);
     const checkTies = ties === undefined ? undefined : await tieCheck(ties, deps.comparison);
     if (typeof checkTies === "string") return await stay([checkTies]);
     const check: NodeCheck = async (other) => {
@@ -83,12 +81,11 @@ function onSuitableNode(place: Placer, deps: Deps): Placer {
         : [`${directory?.path} is not shared with ${without.size} of the other machines`];
     const mustStay = ties !== undefined || locales !== undefined || directory?.required === true;
     const leavesHead = mustStay && request.home === "prefer" && homeOf(deps)?.role === "head";
-    const waitsOnlyForOthers = leavesHead || ties?.cannotStay === true;
     for (let misses = 0; misses < maxMisses; misses += 1) {
       const nodes = without.size === 0 ? request.nodes : namesExcept(without, request.nodes, allMembers());
       if (nodes?.length === 0) break;
       const narrowed = nodes === undefined ? request : { ...request, nodes };
-      const placed = waitsOnlyForOthers
+      const placed = leavesHead
         ? await placeUnlessFutile(place, narrowed, options, () =>
             commonMiss(awaitedNodes(narrowed, deps), check),
           )
@@ -134,11 +131,6 @@ async function commonMiss(nodes: readonly Member[], check: NodeCheck): Promise<s
     if (reason === undefined) break;
   }
   return reason;
-}
-
-function refusal(reason: string): Place {
-  const message = `${reason}; use a shared directory, or --nodes '*' for the nodes' local files`;
-  return { kind: "nowhere", message, why: () => [] };
 }
 
 /** Adds the reasons for which nodes were left out. `stays`: they apply to all other nodes. */

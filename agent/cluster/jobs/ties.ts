@@ -4,7 +4,6 @@ import type { LocalConnection } from "../local/native.ts";
 import type { LocalRequest } from "../local/server.ts";
 import type { User } from "../shared/fingerprints.ts";
 import { isComparablePath } from "../shared/path-comparison.ts";
-import { isRangeOfAll } from "./member-range.ts";
 
 const kinds = [
   // The path must mean the same on the node.
@@ -24,8 +23,6 @@ export type Tie = {
   path: string;
   /** The variable or option that the path comes from, if it is not in the command itself. */
   source?: string;
-  /** With `--nodes all`, the job accepts the node's own: the path is part of the system, or the home node lacks it. */
-  mayDiffer?: boolean;
 };
 
 export type Ties = {
@@ -33,8 +30,6 @@ export type Ties = {
   paths: readonly Tie[];
   /** Why the command cannot leave, whatever the nodes have. */
   stay?: string;
-  /** True if the job's range lacks its home node, so that the job fails instead of staying there. */
-  cannotStay?: boolean;
   /** Called with the reason when the ties have kept the job at home. */
   onStay?: (reason: string) => void;
 };
@@ -45,7 +40,7 @@ const maxTies = 4096;
 
 /**
  * Reads the fields `ties`, `stay` and `descriptor` of a run request. There are no ties if the user has named other
- * machines, or for a recipe, and fewer with `--nodes all`. A migratable job then has `uncheckedTies`, which apply only to its moves.
+ * machines, or for a recipe. A migratable job then has `uncheckedTies`, which apply only to its moves.
  */
 export function tiesOf(
   { ties = [], stay, descriptor }: LocalRequest,
@@ -68,12 +63,7 @@ export function tiesOf(
   if (all || recipe) return {};
   const found: Ties = { user, paths: ties };
   if (typeof stay === "string") found.stay = stay;
-  if (!runsAtHome || nodes !== undefined) {
-    const unchecked = migratable ? { uncheckedTies: found } : {};
-    const paths = ties.filter(({ mayDiffer }) => mayDiffer !== true);
-    if (!runsAtHome || nodes === undefined || paths.length === 0 || !isRangeOfAll(nodes)) return unchecked;
-    return { ...unchecked, ties: { user, paths, cannotStay: names?.includes(home) !== true } };
-  }
+  if (!runsAtHome || nodes !== undefined) return migratable ? { uncheckedTies: found } : {};
   // Other jobs get the reason with the instruction to run locally.
   const onStay = (reason: string): void => {
     if (verbose && migratable) connection.send(frame.note, `mexec: starting on ${home}: ${reason}\n`);

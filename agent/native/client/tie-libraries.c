@@ -158,9 +158,7 @@ static void tie_library(struct ties *ties, const struct object *loader, const ch
   if (search(ties, loader, name, loader, run_path) || !tie_is_first_visit(ties, name) || !search_cache(ties, loader, name)) return;
   /* A library that only the node has in /usr/local/lib would replace the distribution's there. */
   const char *replacement = script_format(&ties->script, "/usr/local/lib/%s", name);
-  ties->may_differ = true;
   if (access(replacement, F_OK) != 0) tie_add(ties, TIE_SAME, replacement);
-  ties->may_differ = false;
 }
 
 static void tie_needed_libraries(struct ties *ties, const struct object *object) {

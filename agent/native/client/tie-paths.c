@@ -89,12 +89,9 @@ static void tie_missing(struct ties *ties, const char *path) {
   } while (parent[0] != '\0' && stat(parent, &status) != 0);
   const bool is_pattern = parent[0] != '\0' && strpbrk(path + strlen(parent), "*?[{") != NULL;
   const bool may_write = is_link || access(parent[0] == '\0' ? "/" : parent, W_OK) == 0;
-  const char *missing_name = path + strlen(parent) + 1;
-  ties->may_differ = !may_write && strcspn(missing_name, "*?[{") >= strcspn(missing_name, "/");
   if (is_pattern && !may_write && ties->script.file != NULL) tie_directory(ties, parent);
   else if (is_pattern || may_write) tie_shared_file(ties, path);
   else tie_resolved(ties, TIE_SAME, path);
-  ties->may_differ = false;
 }
 
 static void tie_absolute_path(struct ties *ties, char *path) {

@@ -94,12 +94,10 @@ static void tie_replacements(struct ties *ties, const char *directory) {
 
 void tie_search_path(struct ties *ties) {
   char directory[PATH_MAX], path[PATH_MAX];
-  ties->may_differ = true;
   for (const char *rest = NULL; script_next_in_path(&ties->script, &rest, directory) && !is_listed("/usr/bin /bin", directory);) {
     if (is_system_directory(directory) || access(directory, X_OK) != 0) continue;
     const bool has_mexec = join_path(directory, "mexec", path) && access(path, X_OK) == 0;
     if (has_mexec || is_listed("/usr/local/bin /usr/local/sbin", directory)) tie_replacements(ties, directory);
     else tie_resolved(ties, TIE_TREE, directory);
   }
-  ties->may_differ = false;
 }

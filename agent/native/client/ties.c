@@ -14,18 +14,13 @@
 
 void tie_stay(struct ties *ties, const char *format, ...) {
   if (ties->stay[0] != '\0') return;
-  if (!ties->is_for_all_nodes) ties->script.is_stopped = true;
+  ties->script.is_stopped = true;
   va_list arguments;
   va_start(arguments, format);
   vsnprintf(ties->stay, sizeof ties->stay, format, arguments);
   va_end(arguments);
   const size_t used = strlen(ties->stay);
   if (ties->source != NULL) snprintf(ties->stay + used, sizeof ties->stay - used, " (%s)", ties->source);
-}
-
-static bool may_differ(const struct ties *ties, enum tie_kind kind, const char *path) {
-  if (kind == TIE_UTILITY || kind == TIE_NO_PROGRAM || ties->may_differ || script_is_of_system(path)) return true;
-  return is_listed("/proc /proc/* /sys /sys/* /dev /dev/*", path) && !is_listed("/dev/shm/*", path);
 }
 
 void tie_add(struct ties *ties, enum tie_kind kind, const char *path) {
@@ -38,7 +33,6 @@ void tie_add(struct ties *ties, enum tie_kind kind, const char *path) {
   json_text(&tie, "kind", kinds[kind]);
   json_text(&tie, "path", path);
   if (ties->source != NULL) json_text(&tie, "source", ties->source);
-  json_flag(&tie, "mayDiffer", ties->is_for_all_nodes && may_differ(ties, kind, path));
   buffer_add(&tie, "},", 2);
   if (ties->count == 0 || memmem(buffer_bytes(&ties->list), ties->list.length, buffer_bytes(&tie), tie.length) == NULL) {
     buffer_add(&ties->list, buffer_bytes(&tie), tie.length);
@@ -84,9 +78,7 @@ static void find_ties(struct ties *ties) {
   ties->script.scope.directories[ties->script.scope.directory_count++] = script_keep(&ties->script, strdup(directory));
   if (options->arguments[0] != NULL) {
     /* Without these options, the agent's own check of the working directory suffices. */
-    ties->may_differ = true;
     if (options->directory != NULL || options->best) tie_resolved(ties, TIE_SHARED, directory);
-    ties->may_differ = false;
     tie_command(ties, options->arguments);
     if (ties->script.exceeded != NULL) tie_stay(ties, "the command %s", ties->script.exceeded);
   }
@@ -105,16 +97,14 @@ void ties_add(const struct run_options *options, struct buffer *request) {
     json_number(request, "descriptor", (uint64_t)descriptor);
     return;
   }
-  /* Only the agent can evaluate a range, so it decides whether these ties count. */
-  const bool is_for_all_nodes = options->nodes != NULL && strstr(options->nodes, "all") != NULL;
   /* A migratable job can leave the node that the user has chosen. */
-  const bool has_named_nodes = options->nodes != NULL && !is_for_all_nodes && !options->migratable;
+  const bool has_named_nodes = options->nodes != NULL && !options->migratable;
   if (has_named_nodes || options->all || architecture_is_foreign(options->architecture)) return;
-  struct ties ties = {.options = options, .is_for_all_nodes = is_for_all_nodes, .script.on_command = tie_script_command};
+  struct ties ties = {.options = options, .script.on_command = tie_script_command};
   ties.script.environment = options->environment != NULL ? options->environment : environ;
   find_ties(&ties);
   if (ties.stay[0] != '\0') json_text(request, "stay", ties.stay);
-  if (ties.count > 0 && (ties.stay[0] == '\0' || is_for_all_nodes)) {
+  else if (ties.count > 0) {
     buffer_add(request, ",\"ties\":[", 9);
     buffer_add(request, buffer_bytes(&ties.list), ties.list.length - 1);
     buffer_add8(request, ']');

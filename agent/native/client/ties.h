@@ -28,8 +28,6 @@ struct ties {
   bool runs_other;         /* a program may start others that the command does not name */
   bool uses_jobserver;
   bool builds_paths;       /* the text is only the start of other paths, as in ROOT=/opt/tool */
-  bool is_for_all_nodes;   /* the range may be `all`, which accepts the system of the nodes, but no other files than this machine's */
-  bool may_differ;         /* with that range, the path is the node's own, as one is that this machine lacks */
   unsigned interpreters;   /* that are nested */
   unsigned guesses;        /* arguments that have been looked up in PATH because they may be programs */
   char shared_parent[PATH_MAX]; /* the directory of the last file that must be shared */
