@@ -144,8 +144,10 @@ export class JobHome {
       return { ...words, submitted: submitted.untracked(connection, partOf) };
     const known = request.resumes === true ? submitted.resume(connection) : undefined;
     if (request.resumes === true && detached && known === undefined) {
-      // The job has been handed to a node or has ended, and must not run twice.
-      connection.send(frame.done, Uint8Array.of(0));
+      // The job has been handed to a node or has ended, and must not run twice. Without a record, only its output can show the loss.
+      if (request.id === undefined || submitted.hasRecord(request.id))
+        connection.send(frame.done, Uint8Array.of(0));
+      else connection.send(frame.error, `the agent on ${this.#deps.node()} has lost its record`);
       connection.hangUp();
       return undefined;
     }

@@ -5,7 +5,7 @@
 import type { JobEnd } from "../records/ledger.ts";
 import { signalName } from "./job-end.ts";
 import type { JobEffect, JobEvent, RunEvent } from "./job-events.ts";
-import { holdsSlot, type JobKind, type JobState, type Obstacle, type Progress } from "./job-state.ts";
+import { holdsSlot, type JobKind, type JobState, type WaitCause, type Progress } from "./job-state.ts";
 import { hasAnyRun, stepRun } from "./run-machine.ts";
 
 export type JobStep = { state: JobState; effects: readonly JobEffect[] };
@@ -55,6 +55,7 @@ function stepOf(state: JobState, event: JobEvent, kind: JobKind): JobStep | unde
     case "cancelled":
       return event.kind === "reported" || isGone(event, kind) ? ended(state.end) : undefined;
     case "delivering":
+      if (event.kind === "stopped") return cancelled(event.signal, true);
       if (event.kind === "reported") return ended({ ...event.end, ...usageAndTimesOf(state.end) });
       return event.kind === "disconnected" || event.kind === "clientExited" ? ended(state.end) : undefined;
     case "vanished":
@@ -107,11 +108,11 @@ function withoutNodes(
   { reason, isAway, nowMs }: Extract<JobEvent, { kind: "nowhere" }>,
   kind: JobKind,
 ): JobStep {
-  const { obstacle, isAccepted, hasRun } = state;
+  const { cause, isAccepted, hasRun } = state;
   // A list waits for nodes by itself.
-  const hasWaited = kind !== "part" && (isAccepted || obstacle.is !== "none");
+  const hasWaited = kind !== "part" && (isAccepted || cause.is !== "none");
   const hasNoLimit = kind === "detached" && isAway;
-  const sinceMs = obstacle.is === "nodes" && !hasNoLimit ? obstacle.sinceMs : nowMs;
+  const sinceMs = cause.is === "nodes" && !hasNoLimit ? cause.sinceMs : nowMs;
   if (!hasWaited || nowMs - sinceMs >= patienceMs)
     return failing(state, { outcome: hasRun ? "lost" : "not-started", reason });
   return waiting(state, { is: "nodes", reason, isAway, sinceMs });
@@ -245,8 +246,8 @@ function to(state: JobState, ...effects: JobEffect[]): JobStep {
   return { state, effects };
 }
 
-function waiting({ isAccepted, hasRun }: Progress, obstacle: Obstacle = { is: "none" }): JobStep {
-  return to({ is: "waiting", obstacle, isAccepted, hasRun });
+function waiting({ isAccepted, hasRun }: Progress, cause: WaitCause = { is: "none" }): JobStep {
+  return to({ is: "waiting", cause, isAccepted, hasRun });
 }
 
 function unconfirmed(state: State<"unconfirmed">, delayMs: number): JobStep {

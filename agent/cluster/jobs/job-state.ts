@@ -9,7 +9,7 @@ export type JobKind = "attached" | "detached" | "build" | "part";
 export type Progress = { isAccepted: boolean; hasRun: boolean };
 
 /** The reason why a job has no place. Times are those of `bootClockMs`. */
-export type Obstacle =
+export type WaitCause =
   /** Placement has not answered yet. */
   | { is: "none" }
   /** A node may take the job later, so it is in a queue of placement. */
@@ -29,7 +29,7 @@ export type RunState = { node: string } & (
 );
 
 export type JobState =
-  | ({ is: "waiting"; obstacle: Obstacle } & Progress)
+  | ({ is: "waiting"; cause: WaitCause } & Progress)
   | ({ is: "sent" } & Shipment)
   /** A detached job may or may not have reached its node, which is asked. */
   | ({ is: "unconfirmed" } & Shipment)
@@ -52,7 +52,7 @@ export type JobState =
   | { is: "handed-over"; node: string }
   | { is: "ended"; end: JobEnd };
 
-export const newJob: JobState = { is: "waiting", obstacle: { is: "none" }, isAccepted: false, hasRun: false };
+export const newJob: JobState = { is: "waiting", cause: { is: "none" }, isAccepted: false, hasRun: false };
 
 /** Returns true if this machine is no longer responsible for the job. */
 export function isOver({ is }: JobState): boolean {
@@ -62,7 +62,7 @@ export function isOver({ is }: JobState): boolean {
 /** Returns true if the job is in a queue, or has no node for now. */
 export function isWaiting(state: JobState): boolean {
   if (state.is === "all") return state.runs.some(({ is }) => is === "queued");
-  return state.is === "waiting" && state.obstacle.is !== "none";
+  return state.is === "waiting" && state.cause.is !== "none";
 }
 
 /** Returns true if placement counts the job. */

@@ -44,6 +44,8 @@ export type RunRequest = {
   partOf?: string | undefined;
   /** The client has submitted this job before, to this agent or the previous one. */
   resumes?: boolean;
+  /** The ID of a detached job that is submitted again. */
+  id?: string | undefined;
   /** The client submits the job again if its node fails. */
   retries?: boolean;
   /** Absent if the user has named other machines, or for a recipe. */
@@ -91,6 +93,7 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { errors: s
   const memoryMiB = number("memoryMiB", memoryMostMiB);
   const timeoutMs = number("timeoutMs", Number.MAX_SAFE_INTEGER);
   const partOf = text("partOf");
+  const id = text("id");
   const tableWidth = tableWidthOf(request);
   const architecture = parseJobArchitecture(request["architecture"]);
   if (architecture === undefined && request["architecture"] !== undefined)
@@ -104,6 +107,7 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { errors: s
     ...(tableWidth === undefined ? {} : { tableWidth }),
     ...(timeoutMs !== undefined && { timeoutMs }),
     ...(partOf !== undefined && { partOf }),
+    ...(id !== undefined && { id }),
     ...(flag("resumes") && { resumes: true }),
     ...(flag("retries") && { retries: true }),
     exclude: text("exclude")?.split(",") ?? [],

@@ -27,7 +27,7 @@ export function storedJobOf(record: JobReport, resume: unknown, submitted: unkno
   if (role === undefined) return undefined;
   switch (role) {
     case "client":
-      return { state: { is: "waiting", obstacle: { is: "none" }, ...progress }, process };
+      return { state: { is: "waiting", cause: { is: "none" }, ...progress }, process };
     case "command":
       return {
         state: { is: "here", claim, startedAtMs: record.startedAtMs ?? record.submittedAtMs },

@@ -4,7 +4,7 @@ import type { JobConfirmation } from "./confirmation.ts";
 import type { JobEffect, JobEvent } from "./job-events.ts";
 import { stepJob } from "./job-machine.ts";
 import { JobRuns } from "./job-runs.ts";
-import { isOver, type JobKind, type JobState, type Obstacle } from "./job-state.ts";
+import { isOver, type JobKind, type JobState, type WaitCause } from "./job-state.ts";
 import { JobTicket } from "./job-ticket.ts";
 import type { Process } from "./processes.ts";
 import type { RetryLines } from "./retry-lines.ts";
@@ -70,9 +70,9 @@ export class SubmittedJob {
     const state = this.#state;
     if (state.is === "unconfirmed") return `${state.node} has not confirmed that it has got the job`;
     if (state.is !== "waiting") return undefined;
-    switch (state.obstacle.is) {
+    switch (state.cause.is) {
       case "nodes":
-        return state.obstacle.reason;
+        return state.cause.reason;
       case "ledger":
         return this.#deps.ledger.failure;
       case "queue": {
@@ -112,9 +112,9 @@ export class SubmittedJob {
   /** Resolves when a job that is held up may be placed again. Jobs with the same `line` have the same nodes and needs. */
   async pause(line: string): Promise<void> {
     const { lines, ledger } = this.#deps;
-    const obstacle = (): Obstacle["is"] => (this.#state.is === "waiting" ? this.#state.obstacle.is : "none");
-    if (obstacle() === "nodes") await lines.pause(this, line);
-    while (obstacle() === "ledger" && ledger.failure !== undefined) await lines.pause(this, "ledger");
+    const cause = (): WaitCause["is"] => (this.#state.is === "waiting" ? this.#state.cause.is : "none");
+    if (cause() === "nodes") await lines.pause(this, line);
+    while (cause() === "ledger" && ledger.failure !== undefined) await lines.pause(this, "ledger");
   }
 
   /** Resolves when the state meets a condition. */
@@ -170,5 +170,5 @@ export class SubmittedJob {
 }
 
 function isHeldUp(state: JobState): boolean {
-  return state.is === "waiting" && (state.obstacle.is === "nodes" || state.obstacle.is === "ledger");
+  return state.is === "waiting" && (state.cause.is === "nodes" || state.cause.is === "ledger");
 }

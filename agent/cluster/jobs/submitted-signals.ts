@@ -18,7 +18,7 @@ export function signalSubmitted(job: SubmittedJob, signal: number, dismiss: () =
   }
   if (process === undefined || !isAlive(process)) return `job ${id} not found`;
   if (state.is === "here") return signalAtHome(job, process, signal);
-  if (stops && state.is !== "build" && state.is !== "delivering") {
+  if (stops && state.is !== "build") {
     // The job leaves the queue at once, so that it cannot take the slot of the next job that is stopped.
     job.dispatch({ kind: "stopped", signal });
     if (kind !== "detached") signalProcess(process, signal, uid);

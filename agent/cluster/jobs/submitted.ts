@@ -13,9 +13,10 @@ import type { HeldPlace, PlaceClaim } from "./held-place.ts";
 import { endOfReport } from "./job-end.ts";
 import type { JobRecord } from "./job-record.ts";
 import { holdsSlot, isOver, isWaiting, type JobKind, type JobState, newJob } from "./job-state.ts";
+import { listedJob } from "./listed-job.ts";
 import type { OutOfSight } from "./lost-lines.ts";
 import type { Placer } from "./placer.ts";
-import { isAlive, readProcess, usageOf } from "./processes.ts";
+import { isAlive, readProcess } from "./processes.ts";
 import { RetryLines } from "./retry-lines.ts";
 import { storedJobOf } from "./stored-state.ts";
 import { type JobDeps, type JobOrigin, SubmittedJob } from "./submitted-job.ts";
@@ -160,6 +161,10 @@ export class SubmittedJobs {
     return job;
   }
 
+  hasRecord(id: string): boolean {
+    return this.#deps.ledger.find(id) !== undefined;
+  }
+
   /** Connects a job to its mexec. `wantsNotices`: the user wants to know why the job waits. */
   attach(
     job: SubmittedJob,
@@ -295,29 +300,7 @@ export class SubmittedJobs {
   }
 
   list(): JobRecord[] {
-    const { userName, nowMs } = this.#deps;
-    const home = this.#deps.node();
-    return [...this.#jobs.values()].flatMap(({ origin, state, waitReason }) => {
-      const { id, kind, uid, command, process, submittedAtMs } = origin;
-      const runs = (state.is === "here" || state.is === "build") && process !== undefined && isAlive(process);
-      const waits =
-        kind === "detached" ? ["waiting", "sent", "unconfirmed"].includes(state.is) : isWaiting(state);
-      if (!runs && !waits) return [];
-      const sinceMs = state.is === "here" ? state.startedAtMs : submittedAtMs;
-      return {
-        id,
-        node: home,
-        home,
-        uid,
-        user: userName(uid),
-        command,
-        state: waits ? "waiting" : "running",
-        startedAtMs: Math.round(nowMs() - (bootClockMs() - sinceMs)),
-        ...(runs ? usageOf(process) : { cpuSeconds: 0, memoryBytes: 0 }),
-        ...(waitReason !== undefined && { waitReason }),
-        ...(state.is === "build" && { submitsJobs: true }),
-      };
-    });
+    return [...this.#jobs.values()].flatMap((job) => listedJob(job, this.#deps) ?? []);
   }
 
   /** Returns true if `signal` can reach the job. */
@@ -347,9 +330,9 @@ export class SubmittedJobs {
 
   /** The counter of IDs may have been unsaved while the file system was full. */
   #nextId(): string {
-    const { nextId, ledger } = this.#deps;
+    const { nextId } = this.#deps;
     let id = nextId();
-    while (ledger.find(id) !== undefined) id = nextId();
+    while (this.hasRecord(id)) id = nextId();
     return id;
   }
 

@@ -96,6 +96,7 @@ void run_add_request(const struct run *run, struct buffer *request) {
   if (options->timeout_ms > 0) json_number(request, "timeoutMs", (uint64_t)options->timeout_ms);
   if (options->part_of != NULL) json_text(request, "partOf", options->part_of);
   json_flag(request, "resumes", run->is_resumed);
+  if (run->is_resumed && own_job_id() != NULL) json_text(request, "id", own_job_id());
   json_flag(request, "retries", run->retries > 0);
   if (options->target != NULL) json_text(request, "target", options->target);
   if (options->command != NULL) json_text(request, "command", options->command);

@@ -161,7 +161,9 @@ function explore(first): string[] {
     undefined,
     "the job is stuck",
   );
-  return [...new Set(worlds.values().flatMap(({ state }) => (isOver(state) ? [] : [state.is])))].sort();
+  return [
+    ...new Set(worlds.values().flatMap(({ state }) => (isOver(state) ? [] : [String(state.is)]))),
+  ].sort();
 }
 
 for (const [name, first, states] of [
@@ -169,7 +171,7 @@ for (const [name, first, states] of [
   ["an attached job", start("attached"), "cancelled delivering failing here remote sent vanished waiting"],
   ["a job of --all", start("attached", true), "all cancelled delivering waiting"],
   ["a build", start("build"), "build vanished"],
-]) {
+] as const) {
   test(`${name} runs at most once and gets a true record, whatever is lost or restarted in any state`, () => {
     assert.deepEqual(explore(first).join(" "), states);
   });

@@ -120,7 +120,7 @@ test("a job that is lost on its way is sent again, also to a node whose agent ha
 test("a job whose confirmation is lost is not sent again", async () => {
   const site = scene();
   const home = site.startHome();
-  site.onJob = (channel, take) => loseReply(channel, take, site.startNode);
+  site.onJob = (channel, take) => loseReply(channel, take, () => site.startNode());
   home.submit();
   await handedOver(home);
   assert.deepEqual([site.runs, site.frames.at(-1)], [1, frame.started]);
@@ -195,6 +195,12 @@ test("an accepted job is not sent while it cannot be saved", async () => {
   mkdirSync(dirname(site.files.home));
   await handedOver(home);
   assert.equal(site.runs, 1);
+});
+
+test("the client of a job whose ledger was removed gets an error for the job's output", () => {
+  const site = scene();
+  site.startHome().submit({ resumes: true, id: "n001:7" });
+  assert.deepEqual([site.runs, site.frames], [0, [frame.error]]);
 });
 
 /** Returns the lines of a ledger in its first format, with one detached job for each value of `resume`. */
