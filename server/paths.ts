@@ -123,6 +123,9 @@ export const workerEntryPoints = {
   databaseIntegrity: entryPoint("server/state/store/backups/integrity-thread.ts"),
 } as const;
 
+/** The main process of a unit that only holds a control group or a port. */
+export const holderScript = join(root, "templates", "holder", "hold.sh");
+
 /** Returns the directory of a set of templates, such as `ipxe` or `node`. */
 export function templateDirectory(name: string): string {
   return join(root, "templates", name);

@@ -4,6 +4,7 @@ import {
   copyFileSync,
   existsSync,
   mkdirSync,
+  readFileSync,
   rmSync,
   symlinkSync,
   writeFileSync,
@@ -152,6 +153,14 @@ test("a reserved port admits the head and no user, also while the head is stoppe
   const first = await reserve();
   // No head has listened yet, as on a standby.
   await assertReserved();
+  // `pkill sleep` reaches only a child of the process, which is replaced.
+  const child = async (): Promise<string> =>
+    (await execa("pgrep", ["-P", `${first}`, "-x", "sleep"], { reject: false })).stdout;
+  await until("it has a child", async () => (await child()) !== "");
+  const sleeper = await child();
+  process.kill(Number(sleeper), "SIGKILL");
+  await until("the child is replaced", async () => !["", sleeper].includes(await child()));
+  assert.equal(readFileSync(`/proc/${first}/comm`, "utf8"), "port-holder");
   await head.start();
   assert.match((await request()).stdout, /"unauthenticated"/);
   // The head restarts the unit of the reservation while it listens.

@@ -4,6 +4,7 @@ import { networkInterfaces } from "node:os";
 import type { Ip } from "../../base/lib/ipv6.ts";
 import { type DeviceAddress, deviceTcpReservation, everyDevice } from "../../base/net/device-socket.ts";
 import { startDetached } from "../../base/os/processes.ts";
+import { holderScript } from "../../paths.ts";
 import { defaultApiPort } from "../../state/config/api-schema.ts";
 import type { ApiConfig } from "../../state/config/config.ts";
 
@@ -30,7 +31,7 @@ export function apiPlaces({
 /** Leaves a process that keeps the port bound for this user. It does not listen, so a stopped head still refuses connections. */
 export async function reserveApiPort(api: Pick<ApiConfig, "address" | "port">): Promise<number> {
   const descriptors = apiPlaces(api).map((place) => deviceTcpReservation({ ...place, mayLackAddress: true }));
-  const { pid } = await startDetached(["sleep", "infinity"], "/dev/null", descriptors);
+  const { pid } = await startDetached(["/bin/sh", holderScript, "port-holder"], "/dev/null", descriptors);
   for (const descriptor of descriptors) closeSync(descriptor);
   return pid;
 }

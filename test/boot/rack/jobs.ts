@@ -57,6 +57,16 @@ export function testJobs(rack: BootLab): void {
     t.diagnostic(await on("n001", `grep ^Rss ${agent}/status; cut -d " " -f 14,15 ${agent}/stat`));
   });
 
+  test("a job outlives signals to the processes that hold its control group", async () => {
+    const id = await asUser("n001", "mexec --detach -n n002 sh -c 'until [ -e held ]; do sleep 0.2; done'");
+    await on(
+      "n002",
+      "pkill -KILL -xf 'sleep infinity'; pkill -x job-daemon && pkill -x job-holder && pkill -KILL -x job-holder",
+    );
+    assert.equal(await on("n002", "sleep 1; systemctl is-active provision-jobs"), "active");
+    await asUser("n001", `sh -c 'touch held; mps --wait ${id}'`);
+  });
+
   test("a node whose clock jumps loses no job, and stays a member", async () => {
     const job = asUser("n001", "sh -c 'mexec -n n002 sh -c \"sleep 5; echo done; exit 3\"; echo $?'");
     for (const jump of ["+1 day", "-400 days"]) {

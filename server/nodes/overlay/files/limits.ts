@@ -3,6 +3,7 @@ import { pathsOverlap } from "../../../../common/paths.ts";
 import { mountsOf } from "../../../state/model/mounts.ts";
 import { type Amount, parseAmount, reservedMemory } from "../../../state/model/settings/limits.ts";
 import type { Templates } from "../../../base/template/engine.ts";
+import { holderFile } from "./job-unit.ts";
 import { type OverlayFile, symbolicLink, textFile } from "./overlay-file.ts";
 import type { OverlayInput } from "./view.ts";
 
@@ -30,6 +31,7 @@ export function limitFiles(
     }));
   const script = templates.render("limits", {
     script: limitsScript,
+    holder: holderFile,
     hugePagesFile,
     reserved: reservedMemory(limits.reservedMemory),
     processes: limits.processes ?? 0,

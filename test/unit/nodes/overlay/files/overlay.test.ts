@@ -187,6 +187,7 @@ describe("files of a node", () => {
       "root 644 /usr/bin/mpmake",
       "root 644 /usr/bin/mpcc",
       "root 644 /usr/lib/provision/mpmake/sh",
+      "root 755 /usr/lib/provision/hold",
       "root 644 /usr/lib/systemd/system/provision-jobs.service",
       "root 644 /etc/systemd/system/provision-agent.service.d/jobs.conf",
       "root 644 /usr/lib/tmpfiles.d/provision-locale.conf",
@@ -285,7 +286,7 @@ describe("files of a node", () => {
   for (const { path, content } of overlayFiles(templates, inputOf())) {
     // The programs, the keys and the fixed systemd files come from no template.
     if (
-      /^\/usr\/lib\/(?:systemd|tmpfiles|provision\/keep-job-files)|\.(?:mjs|pem)$|ssh_host_|\/(?:mexec|mps|mkill|mpmake|mpcc|mpmake\/sh)$/.test(
+      /^\/usr\/lib\/(?:systemd|tmpfiles|provision\/(?:keep-job-files|hold))|\.(?:mjs|pem)$|ssh_host_|\/(?:mexec|mps|mkill|mpmake|mpcc|mpmake\/sh)$/.test(
         path,
       )
     )
