@@ -200,13 +200,19 @@ describe("a list", timeLimit(170), () => {
   });
 
   it("gives the same log at home and on a node, and ends the processes that a task leaves", async () => {
-    const list = onCluster('echo "$A"; echo two >/dev/stderr; sleep 61402 & cat; exit 7');
+    const list = onCluster(
+      'echo "$A"; echo two >/dev/stderr; setsid sleep 61402 >/dev/null 2>&1 & cat; exit 7',
+    );
     for (const node of ["n001", "n002"]) {
       await list.run(`--nodes ${node} --env A=one`);
       const [task] = (await list.report()).tasks;
       assert.deepEqual(
-        [task?.node, task?.exitStatus, list.lines(task?.log ?? "")],
-        [node, 7, ["one", "two"]],
+        [
+          task?.node,
+          task?.exitStatus,
+          list.lines(task?.log ?? "").map((line) => line.replace(/^mexec: .*, /, "")),
+        ],
+        [node, 7, ["one", "two", "which was killed"]],
       );
       await until("the background process has ended", () => sleepers() === 0);
     }
@@ -221,16 +227,10 @@ describe("a list", timeLimit(170), () => {
       );
       assert.equal((await list.run(`--nodes ${node} --jobs 3`)).exitCode, 1);
       const { tasks } = await list.report();
-      const [left = "", ...logs] = tasks.map(({ log = "" }) => list.lines(log).join());
-      assert.deepEqual(
-        [tasks.map(({ exitStatus }) => exitStatus), logs],
-        [
-          [255, 0, 0],
-          ["late", ""],
-        ],
-        node,
-      );
+      const [left = "", late, daemon = ""] = tasks.map(({ log = "" }) => list.lines(log).join());
+      assert.deepEqual([tasks.map(({ exitStatus }) => exitStatus), late], [[255, 0, 0], "late"], node);
       assert.match(left, /has left background processes/);
+      assert.match(daemon, /has left a daemon/);
     };
     await Promise.all(["n001", "n002"].map(check));
     await until("the processes have ended", () => sleepers() === 0);

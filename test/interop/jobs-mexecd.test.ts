@@ -54,9 +54,20 @@ it("mexecd's exit is reported with the signal and the number of lost jobs", asyn
     await agent.ready;
     await startJob(agent, ["/bin/true"]).ended;
     for (let count = 0; count < lostJobs; count += 1) startJob(agent, ["/bin/sleep", "10"]);
-    process.kill(Number(readFileSync(join(place, "pid"), "utf8")), "SIGTERM");
-    assert.deepEqual(await agent.ended, { reason: "mexecd exited (SIGTERM)", lostJobs });
+    process.kill(Number(readFileSync(join(place, "pid"), "utf8")), "SIGKILL");
+    assert.deepEqual(await agent.ended, { reason: "mexecd exited (SIGKILL)", lostJobs });
   }
+});
+
+it("a stray signal to mexecd ends no job", timeLimit(60), async () => {
+  const { job, ended } = startJob(native, ["/bin/cat"]);
+  const { stdout: mexecd } = await execa("pgrep", ["-P", String(process.pid), "-f", "^mexecd"]);
+  for (const signal of ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGTSTP"])
+    process.kill(Number(mexecd), signal);
+  job.send(frame.stdin, Buffer.from("alive"));
+  job.send(frame.stdinEnd, Buffer.alloc(0));
+  assert.equal((await ended).output, "alive");
+  assert.doesNotMatch(readFileSync(`/proc/${mexecd}/comm`, "utf8"), /mexec/);
 });
 
 it("answers the request for a refresh with the status 0 and nothing else", async (test) => {

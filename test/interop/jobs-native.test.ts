@@ -154,9 +154,9 @@ describe("no process is left running", () => {
     await gone("sleep 6123[4]");
   });
 
-  it("after a command that started a background process exits", async () => {
-    const result = await shell("sleep 61235 & echo done");
-    assert.equal(result.stdout, "done");
+  it("after a command that started a daemon exits", async () => {
+    const result = await shell("setsid sleep 61235 & echo done");
+    assert.deepEqual([result.stdout, result.exitCode], ["done", 0]);
     await gone("sleep 6123[5]");
   });
 

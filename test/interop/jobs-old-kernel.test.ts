@@ -47,9 +47,9 @@ it("a job runs in its own control group, without mexecd's files", timeLimit(60),
 
 it("kills a job's leftover processes, even in another session", timeLimit(60), async (t) => {
   const native = await mexecdAfter(t, `exec ${oldKernel}`);
-  const pid = await shell(native, "setsid sleep 100 >/dev/null 2>&1 & echo $!");
-  assert.match(pid, /^\d+\n$/);
-  await until("the process is gone", () => !existsSync(`/proc/${Number(pid)}`));
+  const output = await shell(native, "setsid sleep 100 >/dev/null 2>&1 & echo $!");
+  assert.match(output, /^\d+\nmexec: \S+: the command has left a daemon, which was killed\n$/);
+  await until("the process is gone", () => !existsSync(`/proc/${Number.parseInt(output)}`));
 });
 
 it("a migratable job starts in its own PID namespace", timeLimit(60), async (t) => {

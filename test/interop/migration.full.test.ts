@@ -11,7 +11,7 @@ import {
   type MigratableJob,
 } from "../support/migration/migration-job.ts";
 import { createMigrationRack, type MigrationRack } from "../support/migration/migration-rack.ts";
-import { timeLimit } from "../support/general/time-limit.ts";
+import { scaled, timeLimit } from "../support/general/time-limit.ts";
 import { until } from "../support/general/until.ts";
 
 /**
@@ -103,8 +103,27 @@ describe("a job that moves", timeLimit(300), () => {
     );
     const [done, failed] = tasks.map(({ log }) => readFileSync(log, "utf8"));
     assert.equal(done, "late\n");
-    assert.match(failed ?? "", /the task has left background processes/);
+    assert.match(failed ?? "", /the command has left background processes/);
     await until("they are killed", () => rack.cluster.processes("sleep\x003300\0").length === 0);
+  });
+
+  it("keeps its time limit, and can move when only its background work is left", async () => {
+    const mexec = (...words: string[]) =>
+      rack.cluster.run(1, "mexec", ["--migratable", "-n", "n002", "-C", rack.cluster.shared, ...words]);
+    const limit = ["--timeout", `${scaled(10_000) / 1000}`];
+    const background = "(until [ -e left-go ]; do sleep 0.1; done; echo late >left-result) & touch left-up";
+    const attached = mexec(...limit, "sh", "-c", "touch limited-up; exec sleep 3300");
+    const { stdout: limited } = await mexec("-d", ...limit, "sleep", "3300");
+    const { stdout: left } = await mexec("-d", "sh", "-c", background);
+    await until("the jobs run", () => existsSync(inShared("limited-up")) && existsSync(inShared("left-up")));
+    for (const { id, moves } of await rack.jobs()) if (moves !== undefined) await move(id, "n003");
+    writeFileSync(inShared("left-go"), "");
+    const statusOf = async (id: string) => (await rack.cluster.run(1, "mps", ["--wait", id])).exitCode;
+    assert.deepEqual(
+      [(await attached).exitCode, await statusOf(limited), await statusOf(left)],
+      [124, 124, 0],
+    );
+    assert.equal(readFileSync(inShared("left-result"), "utf8"), "late\n");
   });
 
   it("passes every byte of input and output through a pipeline, with full pipes and a reader that pauses", async () => {

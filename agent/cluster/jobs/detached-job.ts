@@ -1,10 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Caller, frame } from "../local/frames.ts";
+import { type Caller, frame, type RunTimes } from "../local/frames.ts";
 import type { Native } from "../local/native.ts";
 import type { JobEnd, JobLedger, JobUsage } from "../records/ledger.ts";
 import { lastLine, timedOut } from "./job-end.ts";
 import { encodeProcess, type OutputFile } from "./process-spec.ts";
-import { TimeLimit } from "./time-limit.ts";
 
 export type DetachedDeps = {
   node: () => string;
@@ -13,12 +12,10 @@ export type DetachedDeps = {
   whenReady: () => Promise<Native>;
 };
 
-/** `deadlineMs` is a time of `bootClockMs`. */
 export type DetachedFacts = {
   id: string;
   owner: Omit<Caller, "pid">;
   output: OutputFile;
-  deadlineMs?: number | undefined;
 };
 
 /** A record waits this long for its line, which needs the file server. */
@@ -31,18 +28,16 @@ const appendScript = `if [ -f "$1" ]; then
 fi
 printf '%s\\n' "$2" >>"$1"`;
 
-/** A detached job that mexecd runs on this node. It has no client, so the agent enforces its time limit and reports its end. */
+/** A detached job that mexecd runs on this node. It has no client, so the agent reports its end. */
 export class DetachedJob {
   readonly facts: DetachedFacts;
   readonly #deps: DetachedDeps;
-  readonly #limit: TimeLimit;
   readonly #notices = new Set<string>();
   #isOver = false;
 
-  constructor(deps: DetachedDeps, facts: DetachedFacts, signal: (signal: number) => void) {
+  constructor(deps: DetachedDeps, facts: DetachedFacts) {
     this.facts = facts;
     this.#deps = deps;
-    this.#limit = new TimeLimit(facts.deadlineMs, signal);
   }
 
   /** Adds to the reason of its end, for example that it has run out of memory. */
@@ -57,7 +52,6 @@ export class DetachedJob {
   /** Forgets a job that has not started. */
   discard(): void {
     this.#isOver = true;
-    this.#limit.cancel();
   }
 
   /** Records that the job continues on another node. */
@@ -67,12 +61,13 @@ export class DetachedJob {
   }
 
   /** Appends the line about a failure, and then ends the record, so that the output is complete when `mps --wait` returns. */
-  async end(result: JobEnd): Promise<void> {
+  async end(result: JobEnd, times?: RunTimes): Promise<void> {
     if (this.#isOver) return;
     this.discard();
     const reason = [...this.#notices.add(result.reason ?? "")].filter((each) => each !== "").join("; ");
-    const explained = { ...result, ...(reason !== "" && { reason }) };
-    const end = this.#limit.hasExpired ? timedOut(explained) : explained;
+    const { startedAtMs, endedAtMs } = times ?? {};
+    const explained = { ...result, ...(reason !== "" && { reason }), startedAtMs, endedAtMs };
+    const end = times?.timedOut === true ? timedOut(explained) : explained;
     const line = lastLine(this.facts.id, this.#deps.node(), end);
     if (line !== undefined)
       await Promise.race([appendLine(this.#deps, this.facts, line), sleep(appendLimitMs, 0, { ref: false })]);

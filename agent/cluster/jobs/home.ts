@@ -153,7 +153,8 @@ export class JobHome {
     }
     const kind = request.task === true ? "part" : detached ? "detached" : "attached";
     const submission = { command, directory, isInBackground: detached, ...(kind === "part" && { partOf }) };
-    const job = known ?? submitted.create(connection, { ...submission, kind });
+    const job =
+      known ?? submitted.create(connection, { ...submission, kind, signalsJob: request.signalsJob });
     if (job === undefined) return undefined;
     request.ticket = job.ticket;
     submitted.attach(job, client, verbose || terminal, output);

@@ -12,7 +12,6 @@ import { type JobFacts, type JobHello, parseJobFacts, parseJobHello } from "./jo
 import { noPlaceCode } from "./job-loss.ts";
 import type { JobRecord } from "./job-record.ts";
 import { decodeProcessSpec, peeksInput, type ProcessSpec } from "./process-spec.ts";
-import { deadlineIn } from "./time-limit.ts";
 
 export type Owner = Omit<Caller, "pid">;
 
@@ -193,12 +192,11 @@ export class JobHost {
       record: { id, home, uid, user: this.#deps.userName(uid), command },
       startedMs: bootClockMs(),
       place,
-      detached: spec.detached
-        ? { facts: { id, owner, output, deadlineMs: deadlineIn(facts?.timeoutMs) }, ticket: facts?.ticket }
-        : undefined,
+      detached: spec.detached ? { facts: { id, owner, output }, ticket: facts?.ticket } : undefined,
       listener,
     });
     job.attach((onFrame) => native.spawn(owner, bytes, onFrame));
+    if (facts?.timeoutMs !== undefined) job.limitTime(facts.timeoutMs);
     this.#deps.onJobStart?.(uid);
     return job;
   }

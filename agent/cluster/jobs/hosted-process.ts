@@ -1,4 +1,13 @@
-import { decodeExit, decodeUsage, frame, twoTexts, withUsage } from "../local/frames.ts";
+import {
+  decodeExit,
+  decodeTimes,
+  decodeUsage,
+  encodeTimeLeft,
+  frame,
+  type RunTimes,
+  twoTexts,
+  withUsage,
+} from "../local/frames.ts";
 import type { NativeJob } from "../local/native.ts";
 import { type DetachedDeps, type DetachedFacts, DetachedJob, withoutPrefix } from "./detached-job.ts";
 import type { HeldPlace } from "./held-place.ts";
@@ -34,6 +43,7 @@ export class HostedProcess {
   #job: NativeJob | undefined;
   #peakBytes = 0;
   #last: Usage | undefined;
+  #times: RunTimes | undefined;
   #startError = "";
   #hasStarted = false;
 
@@ -41,7 +51,7 @@ export class HostedProcess {
     this.options = options;
     this.#deps = deps;
     const facts = options.detached?.facts;
-    this.#detached = facts && new DetachedJob(deps, facts, (signal) => this.signal(signal));
+    this.#detached = facts && new DetachedJob(deps, facts);
   }
 
   /** `create` returns undefined if mexecd does not have the job any more, which is then lost for the reason `absence`. */
@@ -59,6 +69,11 @@ export class HostedProcess {
 
   signal(signal: number): void {
     this.send(frame.signal, Uint8Array.of(signal));
+  }
+
+  /** Makes mexecd stop the job after this time, whether an agent runs then or not. */
+  limitTime(ms: number): void {
+    this.send(frame.limitTime, encodeTimeLeft(ms));
   }
 
   kill(reason?: string): void {
@@ -80,6 +95,7 @@ export class HostedProcess {
     else if (type === frame.exit) this.#end(type, withUsage(payload, { peakBytes: this.#peakBytes }));
     else if (type === frame.error || type === frame.lost) this.#end(type, payload);
     else if (this.#detached === undefined) this.options.listener(type, payload);
+    else if (type === frame.times) this.#times = decodeTimes(payload);
     else if (type === frame.note) this.#detached.notice(payload.toString());
     else if (type === frame.stderr) this.#startError += payload.toString();
     else if (type === frame.running && this.#startError === "") this.#started();
@@ -124,7 +140,7 @@ export class HostedProcess {
     if (end !== undefined) this.#started();
     this.#detached.notice(error);
     void this.#detached
-      .end(end ?? { outcome: "lost", reason: payload.toString() })
+      .end(end ?? { outcome: "lost", reason: payload.toString() }, this.#times)
       .then(() => this.#finish(type, payload));
   }
 

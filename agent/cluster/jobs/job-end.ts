@@ -40,6 +40,7 @@ export function endOfReport(request: LocalRequest): JobEnd | undefined {
     ...(status !== undefined && { status }),
     ...(signal !== undefined && { signal }),
     ...(typeof reason === "string" && { reason }),
+    endedAtMs: count("endedAtMs"),
     cpuSeconds: (count("cpuMicroseconds") ?? 0) / 1e6,
     peakMemoryBytes: (count("peakKiB", 2 ** 40) ?? 0) * 1024,
   };

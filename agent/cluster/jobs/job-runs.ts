@@ -2,11 +2,11 @@ import { constants } from "node:os";
 import { bootClockMs } from "../gossip/clock.ts";
 import { decodeExit, encodeExit, frame } from "../local/frames.ts";
 import type { JobUsage } from "../records/ledger.ts";
-import { endOfExit, timedOut, timeoutStatus } from "./job-end.ts";
+import { endOfExit, timeoutStatus } from "./job-end.ts";
 import type { JobEvent } from "./job-events.ts";
 import type { JobListener, JobPort } from "./job-port.ts";
 import type { JobKind } from "./job-state.ts";
-import { deadlineIn, TimeLimit } from "./time-limit.ts";
+import { RunClock } from "./time-limit.ts";
 
 /** The part of `SubmittedJob` that its runs use. */
 type Job = {
@@ -53,31 +53,33 @@ export class JobRuns {
   ): Promise<JobPort | undefined> {
     const job = this.#job;
     const { id, kind } = job.origin;
-    const run: { port?: JobPort | undefined; limit?: TimeLimit; timer?: NodeJS.Timeout; isOver?: true } = {};
+    const run: { port?: JobPort | undefined; clock?: RunClock; timer?: NodeJS.Timeout; isOver?: true } = {};
     const finish = (): void => {
       run.isOver = true;
-      run.limit?.cancel();
+      run.clock?.cancel();
       clearTimeout(run.timer);
       if (run.port !== undefined) this.#ports.delete(run.port);
     };
     const signal = (number: number): void => run.port?.send(frame.signal, Uint8Array.of(number));
     const exited = (payload: Uint8Array): Uint8Array => {
       const exit = decodeExit(Buffer.from(payload));
-      const isLate = run.limit?.hasExpired === true;
-      const result = isLate ? timedOut(endOfExit(exit)) : endOfExit(exit);
+      const result = run.clock?.complete(endOfExit(exit)) ?? endOfExit(exit);
       const reason = run.timer !== undefined && { reason: "its mexec has exited" };
       job.add(result);
-      job.dispatch({ kind: "exited", node, end: { ...result, ...reason, endedAtMs: bootClockMs() } });
-      if (!isLate) return payload;
-      listener.frame(frame.stderr, Buffer.from(`mexec: job ${id} timed out${tty ? "\r\n" : "\n"}`));
+      job.dispatch({ kind: "exited", node, end: { endedAtMs: bootClockMs(), ...result, ...reason } });
+      if (result.outcome !== "timeout") return payload;
+      // A list reports the time-out of a task itself.
+      if (kind === "part") listener.frame(frame.timedOut, new Uint8Array());
+      else listener.frame(frame.stderr, Buffer.from(`mexec: job ${id} timed out${tty ? "\r\n" : "\n"}`));
       return encodeExit({ ...exit, ended: { by: "status", status: timeoutStatus } });
     };
     run.port = await start({
       frame: (type, payload) => {
+        if (type === frame.times) return run.clock?.take(payload);
         const text = (): string => Buffer.from(payload).toString();
         if (type === frame.started) {
           job.dispatch({ kind: "started", node });
-          if (kind !== "detached") run.limit = new TimeLimit(deadlineIn(timeoutMs), signal);
+          if (kind !== "detached") run.clock = new RunClock(timeoutMs, signal);
         } else if (type === frame.moved) job.dispatch({ kind: "started", node: text() });
         else if (type === frame.exit || type === frame.error) finish();
         if (type === frame.error) job.dispatch({ kind: "failed", node, reason: text() });

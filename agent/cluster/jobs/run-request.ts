@@ -48,6 +48,8 @@ export type RunRequest = {
   id?: string | undefined;
   /** The client submits the job again if its node fails. */
   retries?: boolean;
+  /** At home, the client passes a signal on to all processes of its job. */
+  signalsJob?: boolean;
   /** Absent if the user has named other machines, or for a recipe. */
   ties?: Ties | undefined;
   /** The ties of a migratable job whose first node the user has chosen. */
@@ -109,6 +111,7 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { errors: s
     ...(partOf !== undefined && { partOf }),
     ...(id !== undefined && { id }),
     ...(flag("resumes") && { resumes: true }),
+    ...(flag("signalsJob") && { signalsJob: true }),
     ...(flag("retries") && { retries: true }),
     exclude: text("exclude")?.split(",") ?? [],
     cores: number("cores", coresMost) ?? 1,

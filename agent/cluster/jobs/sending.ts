@@ -35,7 +35,7 @@ export type JobWords = {
 export function factsOf({ submitted, timeoutMs }: JobWords): JobFacts | undefined {
   const { id, kind } = submitted.origin;
   if (id === "") return undefined;
-  return kind === "detached" ? { id, timeoutMs, ticket: submitted.handover() } : { id };
+  return kind === "detached" ? { id, timeoutMs, ticket: submitted.handover() } : { id, timeoutMs };
 }
 
 /** Sends a job to the node that holds a place for it. Rejects when the node cannot be reached. */
@@ -51,7 +51,7 @@ export async function sendJob(
   const channel = await peers.open(place.member, "job", hello);
   let ended = false;
   channel.onMessage = (type, payload) => {
-    if (type < frame.started || type > frame.error) return;
+    if ((type < frame.started || type > frame.error) && type !== frame.times) return;
     ended ||= type === frame.exit || type === frame.error;
     const peakMiB = type === frame.exit ? peakOf(payload) : undefined;
     if (peakMiB !== undefined) learn?.(peakMiB);

@@ -1,6 +1,7 @@
 import { bootClockMs } from "../gossip/clock.ts";
 import type { JobLedger, JobUsage } from "../records/ledger.ts";
 import type { JobConfirmation } from "./confirmation.ts";
+import type { ClientProcess } from "./home-signals.ts";
 import type { JobEffect, JobEvent } from "./job-events.ts";
 import { stepJob } from "./job-machine.ts";
 import { JobRuns } from "./job-runs.ts";
@@ -22,7 +23,7 @@ export type JobOrigin = {
   pid: number;
   command: readonly string[];
   /** Undefined if the client has exited or is in a PID namespace that the agent cannot see. */
-  process: Process | undefined;
+  process: ClientProcess | undefined;
   /** The job of mexecd that has submitted this detached one, which has left its control group since. */
   hostedIn?: { key: string; top: Process } | undefined;
   /** The time of its submission, by `bootClockMs`. */

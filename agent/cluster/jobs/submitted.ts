@@ -9,6 +9,7 @@ import type { JobLedger } from "../records/ledger.ts";
 import type { Client } from "./client.ts";
 import { ClientWatch } from "./client-watch.ts";
 import { DeadlockGuard, hostedParentOf } from "./deadlocks.ts";
+import type { ClientProcess } from "./home-signals.ts";
 import type { HeldPlace, PlaceClaim } from "./held-place.ts";
 import { endOfReport } from "./job-end.ts";
 import type { JobRecord } from "./job-record.ts";
@@ -48,7 +49,7 @@ export type Submission = {
   isInBackground: boolean;
   /** The ID of the list or build to which a part belongs. */
   partOf?: string | undefined;
-};
+} & Pick<ClientProcess, "signalsJob">;
 
 /** The waiting jobs of the previous agent get this time to reconnect, and are then placed in their old order. */
 const reconnectMs = 1500;
@@ -111,12 +112,13 @@ export class SubmittedJobs {
   /** Creates a job and opens its record. Returns undefined after it has refused one that would be lost with this agent. */
   create(connection: LocalConnection, submission: Submission): SubmittedJob | undefined {
     const { ledger, shelter } = this.#deps;
-    const { kind, command, directory, isInBackground, partOf } = submission;
+    const { kind, command, directory, isInBackground, partOf, signalsJob } = submission;
     const { pid, uid } = connection.caller;
     const detached = kind === "detached";
     const id = (detached ? this.#promised.get(pid) : undefined) ?? this.#nextId();
     this.#promised.delete(pid);
-    const process = readProcess(pid);
+    const found = readProcess(pid);
+    const process = found && { ...found, signalsJob };
     const hostedIn = isInBackground && process !== undefined ? hostedParentOf(process) : undefined;
     if (hostedIn !== undefined) shelter(pid);
     const recordId = this.#wholeOf(partOf, uid) ?? id;

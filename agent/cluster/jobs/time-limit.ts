@@ -1,26 +1,52 @@
 import { constants } from "node:os";
 import { bootClockMs } from "../gossip/clock.ts";
+import { decodeTimes, type RunTimes } from "../local/frames.ts";
+import type { JobEnd } from "../records/ledger.ts";
+import { timedOut } from "./job-end.ts";
 
-/** A job is killed this long after SIGTERM (TIMEOUT_GRACE_MS of agent/native/client/client.h). */
+/** A job is killed this long after SIGTERM (GRACE_PERIOD_MS of agent/native/common/leftovers.h). */
 const graceMs = 3000;
+
+/** The job's node gets this time to enforce the limit, so that the job does not get each signal twice. */
+const nodesTurnMs = graceMs + 1000;
 
 /** Node runs a longer timer at once. */
 const longestTimerMs = 2 ** 31 - 1;
 
-/** Stops a job on a node at the end of its `--timeout`. */
-export class TimeLimit {
-  hasExpired = false;
+/**
+ * Follows the times of one run of an attached job on its home node. The job's node enforces `--timeout`, and reports the times before the exit.
+ * If it does neither, the home node stops the job itself.
+ */
+export class RunClock {
+  readonly #startedAtMs = bootClockMs();
   readonly #signal: (signal: number) => void;
   #timer: NodeJS.Timeout | undefined;
+  #hasExpired = false;
+  #times: RunTimes | undefined;
 
-  /** `deadlineMs` is a time of `bootClockMs`, or undefined for no limit. */
-  constructor(deadlineMs: number | undefined, signal: (signal: number) => void) {
+  constructor(timeoutMs: number | undefined, signal: (signal: number) => void) {
     this.#signal = signal;
-    if (deadlineMs !== undefined) this.#await(deadlineMs);
+    if (timeoutMs !== undefined) this.#await(this.#startedAtMs + timeoutMs + nodesTurnMs);
+  }
+
+  /** Takes the payload of the frame `times`. */
+  take(payload: Uint8Array): void {
+    this.#times = decodeTimes(payload);
   }
 
   cancel(): void {
     clearTimeout(this.#timer);
+  }
+
+  /** Adds the times to the run's result, or replaces it if the run has timed out. */
+  complete(end: JobEnd): JobEnd {
+    const times = this.#times;
+    const result = (times?.timedOut ?? this.#hasExpired) ? timedOut(end) : end;
+    if (times?.startedAtMs === undefined) return result;
+    // The node has another clock, so only the duration counts. This agent may have learned of the start late.
+    const ranMs = times.endedAtMs - times.startedAtMs;
+    const endedAtMs = Math.min(this.#startedAtMs + ranMs, bootClockMs());
+    return { ...result, startedAtMs: endedAtMs - ranMs, endedAtMs };
   }
 
   #await(deadlineMs: number): void {
@@ -31,13 +57,9 @@ export class TimeLimit {
 
   #expire(): void {
     const { SIGTERM, SIGCONT, SIGKILL } = constants.signals;
-    this.hasExpired = true;
+    this.#hasExpired = true;
     this.#timer = setTimeout(this.#signal, graceMs, SIGKILL).unref();
     this.#signal(SIGTERM);
     this.#signal(SIGCONT);
   }
-}
-
-export function deadlineIn(ms: number | undefined): number | undefined {
-  return ms === undefined ? undefined : bootClockMs() + ms;
 }

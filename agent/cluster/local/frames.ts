@@ -32,6 +32,7 @@ export const frame = {
   job: 29,
   waiting: 30,
   warning: 31,
+  timedOut: 32,
   spawn: 128,
   kill: 129,
   hangUp: 130,
@@ -42,6 +43,7 @@ export const frame = {
   resume: 135,
   refresh: 136,
   forget: 137,
+  limitTime: 138,
   connect: 160,
   disconnect: 161,
   written: 162,
@@ -51,6 +53,7 @@ export const frame = {
   running: 166,
   snapshot: 167,
   restored: 168,
+  times: 169,
 } as const;
 
 const muxHeaderBytes = 9;
@@ -165,6 +168,28 @@ export function withUsage(payload: Buffer, { cpuSeconds = 0, peakBytes = 0 }): B
   const exit = decodeExit(payload);
   const memoryBytes = Math.max(exit.memoryBytes, peakBytes);
   return encodeExit({ ...exit, cpuSeconds: exit.cpuSeconds + cpuSeconds, memoryBytes });
+}
+
+/** Payload of `limitTime`. */
+export function encodeTimeLeft(ms: number): Buffer {
+  const payload = Buffer.alloc(8);
+  payload.writeBigUInt64LE(BigInt(Math.ceil(Math.min(Math.max(0, ms), Number.MAX_SAFE_INTEGER))));
+  return payload;
+}
+
+/** mexecd stamps these times with the `bootClockMs` of its machine. A job that has moved there has no start. */
+export type RunTimes = { timedOut: boolean; startedAtMs: number | undefined; endedAtMs: number };
+
+/** Reads the frame `times`, which precedes `exit`. */
+export function decodeTimes(payload: Uint8Array): RunTimes {
+  if (payload.length < 17) throw new FrameError(`times frame is too short: ${payload.length} bytes`);
+  const bytes = Buffer.from(payload);
+  const startedAtMs = Number(bytes.readBigUInt64LE(1));
+  return {
+    timedOut: bytes[0] === 1,
+    startedAtMs: startedAtMs === 0 ? undefined : startedAtMs,
+    endedAtMs: Number(bytes.readBigUInt64LE(9)),
+  };
 }
 
 /** Payload of `usage`: what a running job has used until now. */

@@ -54,10 +54,7 @@ export class HomeRelay implements JobPort {
       if (type === linkMessage.pause) this.#dispatch({ kind: "pause", link, target: decodeUtf8(payload) });
       else if (type === linkMessage.confirm) this.#dispatch({ kind: "attached", link });
       else if (type === linkMessage.active) this.#dispatch({ kind: "active", link });
-      else if (
-        link === this.#state.owner &&
-        ((type >= frame.started && type <= frame.note) || type === frame.warning)
-      ) {
+      else if (link === this.#state.owner && isForHome(type)) {
         this.#listener.frame(type, payload);
         if (type !== frame.exit && type !== frame.error) return;
         this.#dispatch({ kind: "exited", link });
@@ -106,4 +103,8 @@ export class HomeRelay implements JobPort {
         return this.#listener.lost({ ...this.#loss, node: this.node });
     }
   }
+}
+
+function isForHome(type: number): boolean {
+  return (type >= frame.started && type <= frame.note) || type === frame.warning || type === frame.times;
 }

@@ -1,8 +1,9 @@
+import { bootClockMs } from "../gossip/clock.ts";
 import type { DetachedJob } from "../jobs/detached-job.ts";
 import type { HeldPlace } from "../jobs/held-place.ts";
 import { isForJob, jobFrameMost } from "../jobs/host.ts";
 import { endOfExit } from "../jobs/job-end.ts";
-import { decodeExit, frame, withUsage } from "../local/frames.ts";
+import { decodeExit, decodeTimes, encodeTimeLeft, frame, type RunTimes, withUsage } from "../local/frames.ts";
 import type { NativeJob } from "../local/native.ts";
 import type { Channel } from "../peers/channel.ts";
 import type { JobEnd } from "../records/ledger.ts";
@@ -44,6 +45,7 @@ export class HostedJob {
   detached: DetachedJob | undefined;
   /** How it has ended here. */
   result: JobEnd | undefined;
+  times: RunTimes | undefined;
   /** The greatest memory that has been measured here. */
   peakBytes = 0;
   /** Why the last attempt to move it failed. */
@@ -66,6 +68,7 @@ export class HostedJob {
   #home: Channel | undefined;
   #queue: FrameQueue | undefined;
   #onSnapshot: ((snapshot: Uint8Array) => void) | undefined;
+  #deadlineMs: number | undefined;
   #cpuBefore = 0;
   #isOver = false;
 
@@ -90,6 +93,18 @@ export class HostedJob {
   /** Creates the processes. */
   start(create: (listener: (type: number, payload: Buffer) => void) => NativeJob): void {
     this.#native = create((type, payload) => this.#fromNative(type, payload));
+    this.#sendTimeLeft();
+  }
+
+  /** What is left of its `--timeout`. */
+  get timeLeftMs(): number | undefined {
+    return this.#deadlineMs === undefined ? undefined : this.#deadlineMs - bootClockMs();
+  }
+
+  /** Makes mexecd stop the job at this time of `bootClockMs`. */
+  setDeadline(deadlineMs: number): void {
+    this.#deadlineMs = deadlineMs;
+    this.#sendTimeLeft();
   }
 
   /** Creates the processes when the tracker is ready. Input and signals wait until then. */
@@ -164,6 +179,11 @@ export class HostedJob {
     this.#end(reason);
   }
 
+  #sendTimeLeft(): void {
+    const { timeLeftMs } = this;
+    if (timeLeftMs !== undefined) this.#native?.send(frame.limitTime, encodeTimeLeft(timeLeftMs));
+  }
+
   #fromNative(type: number, payload: Buffer): void {
     if (this.#isOver) return;
     if (type === frame.located) {
@@ -187,6 +207,7 @@ export class HostedJob {
     const muted = this.move?.mutes() === true;
     if (!muted) this.sendHome(type, payload);
     if (type === frame.stderr) this.detached?.notice(decodeUtf8(payload));
+    if (type === frame.times && !muted) this.times = decodeTimes(payload);
     if (type === frame.exit && !muted) this.result = endOfExit(decodeExit(payload));
     if (type !== frame.exit && type !== frame.error) return;
     const reason = type === frame.error ? decodeUtf8(payload) : "the job has ended";

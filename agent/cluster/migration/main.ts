@@ -5,7 +5,7 @@ import type { Migration } from "../jobs/migration.ts";
 import type { Channel } from "../peers/channel.ts";
 import type { Context, MigrationDeps } from "./context.ts";
 import { Criu, usualCriuPaths } from "./criu.ts";
-import { keepRecord } from "./custody.ts";
+import { takeCustody } from "./custody.ts";
 import type { HostedJob } from "./hosted-job.ts";
 import { IncomingMove } from "./incoming.ts";
 import { loopback } from "./loopback.ts";
@@ -29,7 +29,7 @@ export function startMigration(deps: MigrationDeps): Migration {
     cpu: readCpuFeatures(deps.program),
     jobs,
     register: (job, custody) => {
-      if (job.description.detached) keepRecord(deps.detached, job, custody);
+      takeCustody(deps.detached, job, custody);
       jobs.set(job.description.id, job);
       void job.ended.then(() => jobs.delete(job.description.id));
       supervisor.add(job);

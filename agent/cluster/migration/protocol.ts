@@ -62,7 +62,7 @@ export type Offer = {
   handover?: Handover | undefined;
 };
 
-/** Passes the record of a detached job, and what is left of its time limit, to its next node. */
+/** Passes what is left of a job's time limit, and the record of a detached one, to its next node. */
 export type Handover = { ticket?: unknown; timeoutMs?: number | undefined };
 
 /** The first message of a channel of kind `migration`. */

@@ -187,7 +187,7 @@ export class Submissions {
     const { bytes, submitted } = words;
     // A job that starts here holds its slot itself, until it leaves.
     const endPlacement = place.kind === "node" ? place.end : (): void => undefined;
-    const handover = job.detached ? factsOf(words) : undefined;
+    const handover = factsOf(words);
     let channel: Channel;
     if (place.kind === "home") {
       const [near, far] = loopback(this.#context.own());

@@ -27,11 +27,12 @@ export type NewJob = Pick<JobReport, "id" | "uid" | "command" | "directory" | "d
 
 export type JobUsage = Partial<Pick<RecordedJob, "cpuSeconds" | "peakMemoryBytes">>;
 
-export type JobEnd = { outcome: JobOutcome } & Pick<
-  RecordedJob,
-  "status" | "signal" | "reason" | "endedAtMs"
-> &
-  JobUsage;
+/** These times of `nowMs` come from where the job has run. Without them, the times at which the agent has learned of the events count. */
+type JobTimes = { startedAtMs?: number | undefined; endedAtMs?: number | undefined };
+
+export type JobEnd = { outcome: JobOutcome } & Pick<RecordedJob, "status" | "signal" | "reason"> &
+  JobUsage &
+  JobTimes;
 
 /** The changes of attached jobs are saved together after this time. */
 const saveMs = 1000;
@@ -117,7 +118,7 @@ export class JobLedger {
     this.#saveLater(entry);
   }
 
-  end(id: string, { reason, endedAtMs = this.#deps.nowMs(), ...end }: JobEnd): void {
+  end(id: string, { reason, startedAtMs, endedAtMs, ...end }: JobEnd): void {
     const entry = this.#held(id);
     if (entry === undefined) return;
     delete entry.resume;
@@ -127,7 +128,7 @@ export class JobLedger {
       ...greatest(entry.job, end),
       ...(reason !== undefined && { reason: shorten(reason, limits.reason) }),
       state: "ended",
-      endedAtMs,
+      ...finalTimes(entry.job, { startedAtMs, endedAtMs }, this.#deps.nowMs()),
     });
   }
 
@@ -286,6 +287,19 @@ export class JobLedger {
 /** Returns true if this machine is responsible for the job. */
 export function isHeld({ state, handedTo }: JobReport): boolean {
   return state !== "ended" && handedTo === undefined;
+}
+
+/** A stalled agent has stamped the start too late, and also the submission of a job whose ticket has waited for it. */
+function finalTimes(job: JobReport, times: JobTimes, nowMs: number): Partial<JobReport> {
+  const atLeast = (earliestMs: number): number =>
+    Math.min(Math.max(times.endedAtMs ?? nowMs, earliestMs), nowMs);
+  if (job.startedAtMs === undefined) return { endedAtMs: atLeast(job.submittedAtMs) };
+  const startedAtMs = Math.min(job.startedAtMs, times.startedAtMs ?? Infinity);
+  return {
+    submittedAtMs: Math.min(job.submittedAtMs, startedAtMs),
+    startedAtMs,
+    endedAtMs: atLeast(startedAtMs),
+  };
 }
 
 function excess(entries: readonly Entry[], total: number): Entry[] {

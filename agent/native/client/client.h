@@ -9,9 +9,6 @@
 #define STATUS_USAGE 2
 #define STATUS_TIMEOUT 124
 
-/* A job or task that has exceeded its time limit is killed this long after SIGTERM. agent/cluster/jobs/time-limit.ts allows the same. */
-#define TIMEOUT_GRACE_MS 3000
-
 /* Records where a command ran, and that it did not finish because a node or an agent failed. */
 struct run_loss {
   bool lost;
@@ -19,6 +16,7 @@ struct run_loss {
   char moved_from[128]; /* the node that the job has left last */
   _Atomic unsigned moves; /* is raised after `node` and `moved_from` have been set */
   bool declined;    /* the agent chose no other node for a recipe line, which therefore has not run */
+  bool timed_out;   /* the node has stopped a task at its time limit */
   int output_error; /* the errno with which writing the command's output has failed, or 0 */
   char nodes[4096]; /* comma-separated names of the nodes that failed; a retry excludes them */
   char reason[512]; /* why the agent has refused the command, or has kept it on this machine */

@@ -27,7 +27,7 @@
 static char name[128];
 static bool has_id;
 static pid_t reporter;
-static int64_t begun_ms;
+static int64_t begun_ms, ended_ms;
 static int connection = -1;
 /* A shell that has replaced itself with mexec leaves the figures of its own children. */
 static struct rusage inherited;
@@ -78,6 +78,7 @@ static bool send_report(struct job_end end, const struct rusage *usage) {
   if (WIFSIGNALED(end.status)) json_number(&request, "signal", (uint64_t)WTERMSIG(end.status));
   else json_number(&request, "status", (uint64_t)WEXITSTATUS(end.status));
   if (end.reason != NULL) json_text(&request, "reason", end.reason);
+  json_number(&request, "endedAtMs", (uint64_t)ended_ms);
   json_number(&request, "cpuMicroseconds", cpu_microseconds(usage) - cpu_microseconds(&inherited));
   if (usage->ru_maxrss > inherited.ru_maxrss) json_number(&request, "peakKiB", (uint64_t)usage->ru_maxrss);
   const bool confirms = has_id && begun_ms > 0 && monotonic_ms() - begun_ms >= CONFIRMED_FROM_MS;
@@ -123,6 +124,7 @@ static void record(struct job_end end) {
   /* The worker of a task must not end the job of its list. */
   if (reporter != 0 && reporter != getpid()) return;
   reporter = 0;
+  ended_ms = monotonic_ms();
   if (end.status != 0 && detach_has_returned()) append_failure(end);
   report(end);
 }

@@ -85,6 +85,7 @@ static void take_frame(struct run *run, uint8_t type, const uint8_t *payload, si
       run_consume_peeked(run, PEEK_BYTES);
       return;
     case FRAME_STDIN_CLOSED: run->input_open = false; return;
+    case FRAME_TIMED_OUT: run->loss->timed_out = true; return;
     case FRAME_EXIT: take_exit(run, payload, length); return;
     case FRAME_ERROR:
       if (run->options->detach && !run->started) own_job_refuse("%s", (const char *)payload);

@@ -104,6 +104,7 @@ void run_add_request(const struct run *run, struct buffer *request) {
   else if (options->avoided != NULL) json_text(request, "exclude", options->avoided);
   ties_add(options, request);
   locales_add(options, request);
+  json_flag(request, "signalsJob", true);
   json_flag(request, "best", options->best);
   json_flag(request, "all", options->all);
   json_flag(request, "why", options->why);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "../mexecd/process.h"
+#include "process-tree.h"
 
 /* A witness that has been stopped does not reply. */
 #define REPLY_MS 1000
@@ -47,6 +48,7 @@ void witness_start(char **arguments) {
   if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) return;
   witness = fork();
   if (witness == 0) serve(ends[1], arguments);
+  process_tree_exclude(witness);
   close(ends[1]);
   channel = ends[0];
 }

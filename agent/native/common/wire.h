@@ -18,7 +18,7 @@ enum frame {
   FRAME_PROCESS = 2,  /* struct process, below */
   FRAME_STDIN = 3,    /* bytes */
   FRAME_STDIN_END = 4,
-  FRAME_SIGNAL = 5,   /* u8 signal, for the job's process group */
+  FRAME_SIGNAL = 5,   /* u8 signal, for all processes of the job */
   FRAME_WINDOW = 6,   /* u16 rows, columns, x pixels, y pixels */
   FRAME_GRANT = 7,    /* u8 stream (1 or 2), u32 bytes: flow control; allows the job to send that many more bytes of output */
   FRAME_CLOSED = 8,   /* u8 stream: the reader of this output has closed it */
@@ -40,6 +40,7 @@ enum frame {
   FRAME_JOB = 29,          /* text: the ID of a build or list */
   FRAME_WAITING = 30,      /* a detached job has been accepted, and waits for a node */
   FRAME_WARNING = 31,      /* text: a warning about the job's node */
+  FRAME_TIMED_OUT = 32,    /* precedes the EXIT of a task that has exceeded its time limit */
 
   /* Agent to mexecd. */
   FRAME_SPAWN = 128,      /* u32 uid, u32 gid, u32 n, n × u32 groups, then PROCESS */
@@ -52,6 +53,7 @@ enum frame {
   FRAME_RESUME = 135,     /* undo HOLD, or let a restored job run; in the second case mexecd replies with RUNNING */
   FRAME_REFRESH = 136,    /* refresh the shared directories before the connection's next frame; u8 1: a failed flush is an error */
   FRAME_FORGET = 137,     /* the end of a detached job is recorded, so mexecd need not keep it for the next agent */
+  FRAME_LIMIT_TIME = 138, /* u64 ms from now after which mexecd stops the job */
 
   /* mexecd to agent. */
   FRAME_CONNECT = 160,    /* the client's credentials from the kernel: u32 pid, u32 uid, u32 gid, u32 n, n × u32 groups */
@@ -63,6 +65,7 @@ enum frame {
   FRAME_RUNNING = 166,    /* u32 PID of a migratable job's init. For another detached job: its start is over, or it has survived */
   FRAME_SNAPSHOT = 167,   /* state of the job's streams (migratable-streams.c); empty if HOLD failed */
   FRAME_RESTORED = 168,   /* CRIU has restored the job and waits for RESUME */
+  FRAME_TIMES = 169,      /* precedes EXIT: u8 timed out, u64 start (0 for a job that has moved here), u64 end, in ms of CLOCK_MONOTONIC */
 };
 
 #define CONNECTION_BIT 0x80000000u
@@ -87,13 +90,9 @@ enum process_flag {
   PROCESS_STDERR_TO_STDOUT = 16,
   PROCESS_DETACHED = 32,
   PROCESS_STDIN_PEEKED = 64, /* mexecd must report with a STDIN_GRANT of 0 when the job has read the first STDIN frame */
-  PROCESS_TASK = 128,        /* the job is a task of a list, which fails if it leaves background processes */
+  PROCESS_TASK = 128,        /* the job is a task of a list; the mexecd of some releases judges the background processes of only such jobs */
 };
 #define PROCESS_VERSION 1
-/* A task whose shell has succeeded fails if other processes of its session still run after this time. Daemons have their own session. */
-#define TASK_BACKGROUND_MS 5000
-#define TASK_BACKGROUND_CHECK_MS 50
-#define TASK_BACKGROUND_NOTICE "the task has left background processes, which were killed; end it with `wait`, or stop them"
 /* With PROCESS_STDIN_PEEKED, the first STDIN frame is at most this long, so that it fits in a pipe of one page. */
 #define PEEK_BYTES 4096u
 

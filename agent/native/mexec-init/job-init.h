@@ -5,21 +5,22 @@
 
 #include <stdint.h>
 
-/* mexecd sends this signal to init with sigqueue(3). The attached value is the signal that init forwards to the command. */
+/* mexecd sends this signal to init with sigqueue(3). The attached value is the signal that init forwards to the job's processes. */
 #define INIT_FORWARD_SIGNAL 40
-/* The pipe to which init writes one struct init_report when the command has exited. */
+/* The pipe to which init writes one struct init_report when the job is over. */
 #define INIT_STATUS_FILE 3
 
-/* The argument after COMMAND_PID if the command is a task of a list (PROCESS_TASK). */
-#define INIT_TASK_ARGUMENT "task"
-/* This bit of `wait_status` is set if the task has failed because of its background processes. */
-#define INIT_LEFT_BACKGROUND (UINT64_C(1) << 32)
+/* The argument after COMMAND_PID if the job is detached. */
+#define INIT_DETACHED_ARGUMENT "detached"
+/* The bits of `wait_status` from this one on are an `enum killed` (common/leftovers.h). */
+#define INIT_KILLED_SHIFT 32
 
 struct init_report {
   uint64_t wait_status, cpu_microseconds, resident_kib;
 };
 
-/* Runs `mexec-init COMMAND_PID [task]` until no other process is left in the namespace. The caller must block SIGCHLD and INIT_FORWARD_SIGNAL. */
+/* Runs `mexec-init COMMAND_PID [detached]` until the job is over. The kernel then kills what is left in the namespace.
+ * The caller must block SIGCHLD and INIT_FORWARD_SIGNAL. */
 int init_main(int argc, char **argv);
 
 #endif

@@ -263,7 +263,6 @@ int mexec_main(int argc, char **argv) {
     /* The list enforces the time limit of its tasks, and is the only part that is detached. */
     list.timeout_ms = options.timeout_ms;
     list.detach = options.detach && !list.dry_run;
-    options.timeout_ms = 0;
     options.detach = false;
     if (list.detach) detach_begin(options.arguments);
     return task_list_main(&list, &options);

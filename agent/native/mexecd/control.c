@@ -68,9 +68,9 @@ bool control_flush(void) {
 
 bool control_is_behind(void) { return to_agent.length > BEHIND_BYTES; }
 
-bool control_wait(int timeout) {
-  struct pollfd only = {.fd = control.file, .events = POLLIN | POLLOUT};
-  return poll(&only, 1, timeout) > 0 && (only.revents & (POLLIN | POLLHUP | POLLERR)) != 0;
+bool control_wait(int other, int timeout) {
+  struct pollfd files[2] = {{.fd = control.file, .events = POLLIN | POLLOUT}, {.fd = other, .events = POLLIN}};
+  return poll(files, 2, timeout) > 0 && (files[0].revents & (POLLIN | POLLHUP | POLLERR)) != 0;
 }
 
 bool control_read(void (*take)(enum frame type, uint32_t stream, uint8_t *payload, size_t length)) {

@@ -23,8 +23,8 @@ ssize_t tell_from(int file, size_t most, enum frame type, uint32_t stream);
 bool control_flush(void);
 /* Returns true if the queue for the agent is too long. mexecd then stops reading from jobs and clients. */
 bool control_is_behind(void);
-/* Waits up to `timeout` ms for the agent's socket to become readable or writable. Returns true if it is readable. */
-bool control_wait(int timeout);
+/* Waits up to `timeout` ms for the agent's socket to become readable or writable, or `other` readable. Returns true if the socket is readable. */
+bool control_wait(int other, int timeout);
 /* Passes each complete frame to `take`, which may modify the payload. Returns false on disconnection or an oversized frame. */
 bool control_read(void (*take)(enum frame type, uint32_t stream, uint8_t *payload, size_t length));
 

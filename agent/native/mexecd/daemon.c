@@ -26,6 +26,7 @@
 #include "groups.h"
 #include "job-cpus.h"
 #include "jobs.h"
+#include "stray-signals.h"
 #include "../common/wire.h"
 
 /* Without an agent, mexecd checks at this interval whether it is still needed. It keeps the results of ended jobs for a day. */
@@ -68,6 +69,13 @@ static void bury_dead(void) {
   jobs_reap();
 }
 
+/* Reads no output of jobs, but still records when they exit. Returns false if the agent has gone. */
+static bool await_slow_agent(int timeout) {
+  const bool has_spoken = control_wait(signals.file, timeout);
+  bury_dead();
+  return !has_spoken || control_read(take_frame);
+}
+
 /* -1 stands for no limit. */
 static int earlier(int one_ms, int other_ms) { return one_ms < 0 || (other_ms >= 0 && other_ms < one_ms) ? other_ms : one_ms; }
 
@@ -75,12 +83,12 @@ static int earlier(int one_ms, int other_ms) { return one_ms < 0 || (other_ms >=
  * epoll event still points to. Returns false when the agent has gone, or the next one has come. */
 static bool round_once(void) {
   struct epoll_event events[128];
-  const int ending_ms = jobs_check_ending(), sync_ms = syncs_check();
-  const int timeout = earlier(earlier(ending_ms, sync_ms), successor.watched != 0 ? ALONE_CHECK_MS : -1);
+  const int timers_ms = jobs_check_timers(), sync_ms = syncs_check();
+  const int timeout = earlier(earlier(timers_ms, sync_ms), successor.watched != 0 ? ALONE_CHECK_MS : -1);
   /* Call this before control_flush, because it queues frames that control_flush must send to the agent. */
   connections_flush();
   if (!control_flush()) return false;
-  if (control_is_behind()) return !control_wait(timeout) || control_read(take_frame);
+  if (control_is_behind()) return await_slow_agent(timeout);
   const int count = endpoints_wait(events, (int)(sizeof events / sizeof *events), timeout);
   bool died = false, spoke = false;
   for (int i = 0; i < count; i++) {
@@ -145,6 +153,7 @@ int daemon_main(int argc, char **argv) {
   raise_files();
   job_cpus_begin(getenv("PROVISION_JOB_CPUS"));
   signal(SIGPIPE, SIG_IGN);
+  stray_signals_ignore();
   sigset_t children;
   sigemptyset(&children);
   sigaddset(&children, SIGCHLD);

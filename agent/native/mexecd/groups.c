@@ -329,16 +329,55 @@ bool group_add_process(const struct group *group, int pid) {
   return write_to(path, "cgroup.procs", text);
 }
 
-bool group_has_session(const struct group *group, int session) {
+static FILE *open_processes(const struct group *group) {
   char path[PATH_MAX];
-  bool found = false;
-  if (is_empty(group)) return false;
   snprintf(path, sizeof path, "%s/%s/cgroup.procs", base, group->name);
-  FILE *list = fopen(path, "re");
-  if (list == NULL) return true;
-  for (int pid; !found && fscanf(list, "%d", &pid) == 1;) found = pid > 0 && getsid(pid) == session;
+  return fopen(path, "re");
+}
+
+enum remaining group_remaining(const struct group *group, int session) {
+  if (is_empty(group)) return REMAINS_NOTHING;
+  FILE *list = open_processes(group);
+  if (list == NULL) return REMAINS_BACKGROUND;
+  enum remaining remaining = REMAINS_NOTHING;
+  for (int pid; remaining != REMAINS_BACKGROUND && fscanf(list, "%d", &pid) == 1;) {
+    const pid_t found = pid > 0 ? getsid(pid) : -1;
+    if (found > 0) remaining = found == session ? REMAINS_BACKGROUND : REMAINS_DAEMONS;
+  }
   fclose(list);
-  return found;
+  return remaining;
+}
+
+static int compare_pids(const void *one, const void *other) { return *(const pid_t *)one - *(const pid_t *)other; }
+
+/*
+ * Signals whole process groups, because a process that forks meanwhile cannot escape that. The list is complete before the first signal,
+ * so that a handler can still start programs.
+ */
+static void signal_process_groups(const struct group *group, int number) {
+  FILE *list = open_processes(group);
+  if (list == NULL) return;
+  struct buffer found = {0};
+  for (pid_t pid; fscanf(list, "%d", &pid) == 1;) {
+    const pid_t process_group = pid > 0 ? getpgid(pid) : -1;
+    /* A new job is in mexecd's process group until it has called setsid. The ID of that group is 0 outside its PID namespace. */
+    const pid_t target = process_group == getpgrp() ? pid : -process_group;
+    if (process_group == getpgrp() || process_group > 1) buffer_add(&found, &target, sizeof target);
+  }
+  fclose(list);
+  pid_t *targets = (pid_t *)found.data;
+  const size_t count = found.length / sizeof *targets;
+  if (count > 0) qsort(targets, count, sizeof *targets, compare_pids);
+  /* The oldest group comes first, so that a shell does not go on to its next command when a program in a later group ends. */
+  for (size_t i = count; i > 0; i--)
+    if (i == count || targets[i - 1] != targets[i]) kill(targets[i - 1], number);
+  free(found.data);
+}
+
+void group_signal(const struct group *group, int number) {
+  signal_process_groups(group, number);
+  /* A second pass pauses a process that has just created a process group. */
+  if (number == SIGSTOP) signal_process_groups(group, number);
 }
 
 void group_kill(struct group *group) {

@@ -2,6 +2,7 @@
 #ifndef PROVISION_GROUPS_H
 #define PROVISION_GROUPS_H
 
+#include "../common/leftovers.h"
 #include "../common/wire.h"
 
 struct group {
@@ -23,8 +24,10 @@ const char *groups_begin(char *fault, size_t length);
 struct group *group_take(void);
 /* Moves a process into the group. Returns false with errno set on failure. */
 bool group_add_process(const struct group *group, int pid);
-/* Returns true if a process of the group belongs to this session. */
-bool group_has_session(const struct group *group, int session);
+/* Returns what is left of a job whose command has led this session. */
+enum remaining group_remaining(const struct group *group, int session);
+/* Sends a signal to every process in the group. */
+void group_signal(const struct group *group, int number);
 /* Kills every process in the group. */
 void group_kill(struct group *group);
 /* Releases the group and kills any remaining processes. `processor` is the job's CPU time in µs. */

@@ -37,13 +37,15 @@ struct job {
   uint32_t credit[2]; /* flow control: bytes of stdout and stderr that may still be sent to the client */
   uint64_t consumed;  /* bytes of stdin that the job has read: all bytes written, minus those left in the pipe at the end */
   bool is_recipe;     /* the job is an observed line of mpmake */
-  bool is_task;       /* see PROCESS_TASK */
-  int64_t background_until_ms; /* the end of the wait for a task's background processes; 0 if there is none */
-  int status;
+  struct leftovers left; /* has the job's status */
   struct rusage usage;
-  int64_t deadline;
-  struct job *next, *next_ending;
-  bool ending;
+  /* These are times of monotonic_ms, or 0. */
+  int64_t started_ms, ended_ms; /* of the first and the last of its processes */
+  int64_t limit_ms;             /* of the next signal of --timeout */
+  int64_t check_ms;             /* of the next check of its processes, or of its output after their end */
+  bool timed_out;
+  struct job *next, *next_timed;
+  bool is_timed;
   bool ended; /* only the flush remains before the exit is reported */
   struct job_files files;
   bool is_kept;     /* a detached job that cannot move: it outlives the agent, and remains after its end until FRAME_FORGET */
@@ -77,6 +79,22 @@ bool job_read_output(struct job *job, int stream);
 void job_grant_output(struct job *job, const uint8_t *payload, size_t length);
 /* Handles a WINDOW frame: resizes the job's terminal. */
 void job_resize(const struct job *job, const uint8_t *payload, size_t length);
+
+/* Frees a job that has started. `processor` is its CPU time in µs. */
+void job_remove(struct job *job, uint64_t processor);
+
+/* Sends a signal to all processes of the job. */
+void job_signal(struct job *job, int number);
+/* Stops the job after this time. */
+void job_limit_time(struct job *job, int64_t left_ms);
+void job_cancel_timers(struct job *job);
+void job_tell_exit(const struct job *job);
+/* The next three functions can free the job. This one records the exit of its command. */
+void job_exited(struct job *job, int status, const struct rusage *usage);
+/* Kills the job's processes, and discards its output. */
+void job_kill(struct job *job);
+/* Reports the job's exit if its processes are over and its output has ended. */
+void job_finish(struct job *job);
 
 /* Sends a line to the job's standard error. The agent appends it to the output file of a detached job. */
 void job_notify(const struct job *job, const char *text);

@@ -18,8 +18,8 @@ void job_serve(struct endpoint *endpoint, uint32_t events);
 
 /* Reaps exited processes. This frees jobs, so do not call it while epoll events are still pending. */
 void jobs_reap(void);
-/* Kills jobs whose output stays open after their command has exited. Returns the ms until the next call is due, or -1. */
-int jobs_check_ending(void);
+/* Enforces the jobs' time limits, and ends their waits. It frees jobs too. Returns the ms until the next call is due, or -1. */
+int jobs_check_timers(void);
 
 /* Detached jobs outlive the agent, unless they are migratable. */
 struct kept_jobs { unsigned running, ended; };

@@ -145,7 +145,7 @@ static _Noreturn void become_init(const struct process *process, const struct ow
   fcntl(INIT_STATUS_FILE + 1, F_SETFD, FD_CLOEXEC);
   char command_pid[16];
   snprintf(command_pid, sizeof command_pid, "%d", command);
-  char *arguments[] = {"mexec-init", command_pid, process->flags & PROCESS_TASK ? INIT_TASK_ARGUMENT : NULL, NULL}, *environment[] = {NULL};
+  char *arguments[] = {"mexec-init", command_pid, process->flags & PROCESS_DETACHED ? INIT_DETACHED_ARGUMENT : NULL, NULL}, *environment[] = {NULL};
   fexecve(INIT_STATUS_FILE + 1, arguments, environment);
   _exit(255);
 }
@@ -281,7 +281,8 @@ static struct command_end read_status(struct job *job) {
   const ssize_t got = status->file < 0 ? -1 : read(status->file, &report, sizeof report);
   if (got == 0) close_endpoint(status);
   if (got != sizeof report) return no_end;
-  if (report.wait_status & INIT_LEFT_BACKGROUND) job_notify(job, TASK_BACKGROUND_NOTICE);
+  const enum killed killed = (enum killed)(report.wait_status >> INIT_KILLED_SHIFT);
+  if (leftovers_notice(killed) != NULL) job->left.killed = killed;
   const struct rusage usage = {
       .ru_utime = {(time_t)(report.cpu_microseconds / 1000000), (suseconds_t)(report.cpu_microseconds % 1000000)},
       .ru_maxrss = (long)report.resident_kib};

@@ -18,6 +18,8 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "terminal-leader.h"
+
 struct reader {
   uint8_t *bytes;
   size_t left;
@@ -279,6 +281,7 @@ _Noreturn void process_become(const struct process *process, const struct owner 
   take_limits(process);
   if (chdir(process->directory) != 0) give_up(255, "cannot change directory to %s", process->directory);
   if (process->output[0] != '\0') open_output(process);
+  if ((process->flags & PROCESS_TTY) && !terminal_leader_fork()) give_up(255, "cannot start a process");
   take_signals(process);
   execute(process);
   give_up(errno == ENOENT ? 127 : 126, "cannot run %s", process->arguments[0]);

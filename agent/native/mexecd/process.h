@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <sys/types.h>
 
+#include "../common/leftovers.h"
 #include "../common/wire.h"
 
 #define LIMITS_MOST 32
@@ -46,11 +47,6 @@ _Noreturn void process_become(const struct process *process, const struct owner 
 
 /* Waits for a byte on `gate`, and closes it. Exits if none comes. The caller must have closed mexecd's other descriptors. */
 void process_pass_gate(int gate);
-
-/* Returns true for the signals with which a user ends a command. */
-static inline bool is_request_to_end(int number) {
-  return number == SIGHUP || number == SIGINT || number == SIGQUIT || number == SIGKILL || number == SIGTERM;
-}
 
 /* Replaces the session keyring with a new, empty one. */
 void process_leave_keyring(void);

@@ -12,6 +12,7 @@
 
 #include "../client/own-job.h"
 #include "../client/signals.h"
+#include "../common/leftovers.h"
 #include "../mexecd/endpoint.h"
 #include "failing-nodes.h"
 #include "worker.h"
@@ -147,7 +148,7 @@ static void record_result(struct loop *loop, const struct slot *slot, const stru
   struct task *task = slot->task;
   task->result = loss->lost ? RESULT_LOST : WIFSIGNALED(status) ? RESULT_SIGNAL : WEXITSTATUS(status) == 0 ? RESULT_DONE : RESULT_STATUS;
   /* The task may have caught the signal and exited with status 0. */
-  if (slot->timed_out_ms != 0) task->result = RESULT_TIMEOUT;
+  if (slot->timed_out_ms != 0 || loss->timed_out) task->result = RESULT_TIMEOUT;
   task->value = (uint8_t)(WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
   task->milliseconds = (uint32_t)(monotonic_ms() - slot->started_ms);
   task_set_node(task, loss->node[0] != '\0' ? loss->node : loss->nodes[0] != '\0' ? loss->nodes : dispatch->capacity.home);
@@ -228,13 +229,15 @@ static void enforce_timeout(struct loop *loop) {
   /* A task that has ended while the list was suspended keeps its result. */
   reap_workers(loop);
   for (struct slot *slot = loop->slots; slot < loop->slots + MAX_RUNNING_TASKS; slot++) {
-    const int64_t started_ms = slot->worker == 0 ? 0 : loop->losses[slot - loop->slots].started_ms;
+    const struct run_loss *loss = &loop->losses[slot - loop->slots];
+    /* Another node enforces the limit itself. */
+    const int64_t started_ms = slot->worker == 0 || loss->node[0] != '\0' ? 0 : loss->started_ms;
     if (started_ms == 0 || now - started_ms < loop->dispatch->list->timeout_ms) continue;
     if (slot->timed_out_ms == 0) {
       slot->timed_out_ms = now;
       worker_signal(slot->worker, SIGTERM);
     }
-    kill_if_overdue(slot, slot->timed_out_ms + TIMEOUT_GRACE_MS);
+    kill_if_overdue(slot, slot->timed_out_ms + GRACE_PERIOD_MS);
   }
 }
 

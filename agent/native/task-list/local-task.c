@@ -16,21 +16,19 @@
 
 #include "../client/detach.h"
 #include "../client/own-job.h"
+#include "../client/process-tree.h"
 #include "../client/run.h"
 #include "../client/signals.h"
 #include "../client/terminal.h"
 #include "../mexecd/endpoint.h"
 #include "worker.h"
 
-/* After the shell has exited, its other processes have this long to finish their output. mexecd allows the same on a node. */
-#define LINGER_MS 1000
-
 struct shell {
   pid_t pid;
   int output; /* -1 after its end */
-  int exits;  /* a signalfd for SIGCHLD */
-  int status;
-  int64_t exited_ms; /* -1 while it runs */
+  int signals; /* a signalfd for SIGCHLD and the requests to end */
+  bool has_exited;
+  struct leftovers left;
   struct run_loss *loss;
 };
 
@@ -62,10 +60,6 @@ static bool kill_if_child(pid_t pid) {
   return false;
 }
 
-static bool is_in_session(pid_t pid) { return getsid(pid) == getpid(); }
-
-static bool has_background_processes(void) { return is_child(P_ALL, 0) && find_process(is_in_session); }
-
 /* A signal to the process group would miss programs such as timeout, which create their own. */
 void local_task_kill(void) {
   for (int pass = 0; pass < KILL_PASSES && is_child(P_ALL, 0) && find_process(is_own_child); pass++) {
@@ -88,27 +82,34 @@ static ssize_t copy_output(struct shell *shell) {
   return 0;
 }
 
-static void reap_children(struct shell *shell) {
-  struct signalfd_siginfo exited;
+static void take_signals(struct shell *shell) {
+  for (struct signalfd_siginfo received; read(shell->signals, &received, sizeof received) > 0;) {
+    if (received.ssi_signo == SIGCHLD || (pid_t)received.ssi_pid != getppid()) continue;
+    /* The list has signalled this process group, and programs such as timeout have their own. */
+    leftovers_signalled(&shell->left, (int)received.ssi_signo, monotonic_ms());
+    process_tree_signal((int)received.ssi_signo, getpgrp());
+  }
   int status;
-  while (read(shell->exits, &exited, sizeof exited) > 0) continue;
   for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
-    if (pid != shell->pid || shell->exited_ms >= 0) continue;
-    shell->status = status;
-    shell->exited_ms = monotonic_ms();
+    if (pid != shell->pid || shell->has_exited) continue;
+    shell->has_exited = true;
+    leftovers_begin(&shell->left, status, monotonic_ms());
   }
 }
 
-/* Copies the output until the task has ended. Returns false if its shell has succeeded, but background processes are still running. */
-static bool follow_shell(struct shell *shell) {
-  for (;;) {
-    const bool has_exited = shell->exited_ms >= 0, is_unfinished = has_exited && shell->status == 0 && has_background_processes();
-    const int64_t allowed_ms = is_unfinished ? TASK_BACKGROUND_MS : shell->output >= 0 ? LINGER_MS : 0;
-    if (has_exited && monotonic_ms() - shell->exited_ms >= allowed_ms) return !is_unfinished;
-    struct pollfd files[2] = {{.fd = shell->output, .events = POLLIN}, {.fd = shell->exits, .events = POLLIN}};
-    if (poll(files, 2, has_exited ? TASK_BACKGROUND_CHECK_MS : -1) <= 0) continue;
+/* Copies the output until the task is over. */
+static void follow_shell(struct shell *shell) {
+  for (int64_t check_ms = 0;;) {
+    const int64_t now = monotonic_ms();
+    if (shell->has_exited && now >= check_ms) {
+      shell->left.is_output_open = shell->output >= 0;
+      if (leftovers_settle(&shell->left, process_tree_remaining(getpid()), now)) return;
+      check_ms = now + leftovers_pause_ms(&shell->left, now);
+    }
+    struct pollfd files[2] = {{.fd = shell->output, .events = POLLIN}, {.fd = shell->signals, .events = POLLIN}};
+    if (poll(files, 2, shell->has_exited ? (int)(check_ms - now) : -1) <= 0) continue;
     if (files[0].revents != 0) copy_output(shell);
-    if (files[1].revents != 0) reap_children(shell);
+    if (files[1].revents != 0) take_signals(shell);
   }
 }
 
@@ -125,7 +126,7 @@ int local_task_run(const struct run_options *options) {
   memory_kills_begin();
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   if (pipe2(ends, O_CLOEXEC) != 0) worker_refuse(options->loss, "create a pipe");
-  struct shell shell = {.pid = fork(), .output = ends[0], .exited_ms = -1, .loss = options->loss};
+  struct shell shell = {.pid = fork(), .output = ends[0], .loss = options->loss};
   if (shell.pid < 0) worker_refuse(options->loss, "start a process");
   if (shell.pid == 0) {
     dup2(ends[1], STDOUT_FILENO);
@@ -142,17 +143,18 @@ int local_task_run(const struct run_options *options) {
   sigdelset(&signals, WORKER_KILL_SIGNAL);
   sigprocmask(SIG_SETMASK, &signals, NULL);
   sigemptyset(&signals);
-  sigaddset(&signals, SIGCHLD);
-  shell.exits = signalfd(-1, &signals, SFD_NONBLOCK);
-  if (shell.exits < 0) worker_refuse(options->loss, "wait for a process");
+  for (int number = 1; number < NSIG; number++)
+    if (number == SIGCHLD || is_request_to_end(number)) sigaddset(&signals, number);
+  shell.signals = signalfd(-1, &signals, SFD_NONBLOCK);
+  if (shell.signals < 0) worker_refuse(options->loss, "wait for a process");
   options->loss->started_ms = monotonic_ms();
-  reap_children(&shell);
-  const bool is_finished = follow_shell(&shell);
+  take_signals(&shell);
+  follow_shell(&shell);
   local_task_kill();
   copy_unread(&shell);
   memory_kills_say();
-  if (!is_finished) say("%s", TASK_BACKGROUND_NOTICE);
-  if (!is_finished || options->loss->output_error != 0) return STATUS_FAILED;
-  if (WIFSIGNALED(shell.status)) signals_die_by(WTERMSIG(shell.status));
-  return WEXITSTATUS(shell.status);
+  if (shell.left.killed != KILLED_NOTHING) say("%s", leftovers_notice(shell.left.killed));
+  if (options->loss->output_error != 0) return STATUS_FAILED;
+  if (WIFSIGNALED(shell.left.status)) signals_die_by(WTERMSIG(shell.left.status));
+  return WEXITSTATUS(shell.left.status);
 }

@@ -80,7 +80,7 @@ pid_t worker_start(struct run_options options, const struct list_shell *shell, c
   strcpy(line, task->command);
   options.arguments = shell_arguments(shell, line, task->needs_bash, false);
   options.run_here = local_task_run;
-  options.loss->lost = false;
+  options.loss->lost = options.loss->timed_out = false;
   options.loss->output_error = 0;
   options.loss->started_ms = 0;
   options.loss->moves = 0;

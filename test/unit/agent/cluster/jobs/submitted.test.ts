@@ -70,19 +70,14 @@ test("the slot of a job that has exited is free for the next one, even before it
   assert.equal(place.isFree, true);
 });
 
-for (const [child, script] of Object.entries({
-  "a child in another session": "setsid sleep 600 & echo $!; wait",
-  "a child that ignores the signal": `sleep 600 & first=$!; sh -c 'trap "" TERM; echo $$; exec sleep 600' & wait $first`,
-})) {
-  test(`stopping a job at home also stops ${child}`, async (t) => {
-    const { main, other } = await shell(t, script);
-    const jobs = testJobs();
-    await atHome(jobs, main.pid);
-    assert.equal(jobs.signal("n001:1", 15, uid), undefined);
-    await until("both have exited", () => !isAlive(main) && !isAlive(other));
-    assert.deepEqual(jobs.list(), []);
-  });
-}
+test("the agent signals all processes of a job at home if its mexec does not", async (t) => {
+  const { main, other } = await shell(t, "setsid sleep 600 & echo $!; wait");
+  const jobs = testJobs();
+  await atHome(jobs, main.pid);
+  assert.equal(jobs.signal("n001:1", 15, uid), undefined);
+  await until("both have exited", () => !isAlive(main) && !isAlive(other));
+  assert.deepEqual(jobs.list(), []);
+});
 
 test("no signal reaches another user's job, another user's process or a reused PID", async (t) => {
   const { main } = await shell(t, "echo $$; exec sleep 600");
