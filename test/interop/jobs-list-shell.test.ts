@@ -138,7 +138,7 @@ describe("the shell of a list", timeLimit(170), () => {
       umask 077`);
     await assertRefused(settings, /line 1 has no effect/, "--shell bash");
     await assertRefused(
-      ["for i in 1 2; do", "fi", "true &&", "echo 'a", "work() {"],
+      ["for i in 1 2; do", "fi", "true &&", "echo 'a", "work() {", "A=1 () {"],
       /line 1 is not a complete/,
     );
     await assertRefused(["cat >out <<END"], /line 1 starts a here-document/);

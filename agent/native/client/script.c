@@ -116,7 +116,7 @@ static void begin_function(struct level *level, const char *name) {
   if (name != NULL) script_define_function(level->script, name);
   level->script->syntax.defines_function = level->needs_more = true;
   if (level->function_end < 0) level->function_end = level->blocks;
-  level->words.length = 0;
+  level->words.length = level->command.assignments = 0;
 }
 
 static void end_block(struct level *level) {
