@@ -227,3 +227,12 @@ test("a change during the run is noticed wherever results could be mixed, and on
     assert.deepEqual(await changes(list, "mexec --list list"), isStale ? ["./file"] : [], lines.join("\n"));
   }
 });
+
+test("a script that runs in each line's directory depends on the programs there", async () => {
+  const list = listOf("cd a && ../run", "cd b && ../run");
+  const own = `for name in a b; do mkdir $name; ${program("$name/simulate")}; touch $name/generated; done`;
+  const run = program("run", "../write generated; sh generated; ./simulate");
+  await succeed(list, `${own}; ${run}; ${program("write", "echo : >$1")}; mexec --list list -j2`);
+  const restore = "truncate -s0 */generated";
+  assert.deepEqual(await changes(list, `${restore}; echo >>b/simulate; mexec --list list`), ["./b/simulate"]);
+});

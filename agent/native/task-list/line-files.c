@@ -25,7 +25,7 @@ static void note_append(struct programs *programs, const char *word) {
   if (programs->shared_file == NULL) programs->shared_file = file->name;
 }
 
-/* A script is read only for the first line that runs it, so the paths of its inputs could be wrong for the others. */
+/* A script is read with the variables of the first line that runs it, so the paths of its inputs could be wrong for the others. */
 static void note_input(struct programs *programs, const char *word) {
   char path[PATH_MAX];
   if (programs->caller != NULL || !resolve_exactly(programs, word, path) || script_is_of_system(path)) return;

@@ -70,6 +70,7 @@ void programs_add_use(struct programs *programs, struct program *program) {
     return;
   }
   programs->caller->appends |= program->appends;
+  programs->caller->uses_directory |= program->uses_directory;
   buffer_add(&programs->caller->callees, &program, sizeof program);
 }
 
@@ -107,16 +108,38 @@ static void read_callees(struct programs *programs, struct program *program, con
   programs->script.scope = scope;
 }
 
-/* A script or function is read only once, unless it appends: the file can depend on each line's directory and variables. */
-static void find_appends(struct programs *programs, struct program *program, const char *path, const char *text) {
-  if (!program->appends || programs->task->result == RESULT_DONE) return;
-  struct program discarded = {0};
-  /* This ends a recursion. */
-  program->appends = false;
-  read_callees(programs, &discarded, path, text);
-  program->appends = true;
-  free(discarded.callees.data);
-  free(discarded.variables.data);
+/* A list can have a body for each line, and a buffer starts with a page. */
+static void shrink(struct buffer *buffer) {
+  if (buffer->length > 0) buffer->data = must(realloc(buffer->data, buffer->capacity = buffer->length));
+}
+
+static void read_body(struct programs *programs, struct program *body, const char *path, const char *text) {
+  if (!body->is_read) {
+    body->is_read = true;
+    read_callees(programs, body, path, text);
+    shrink(&body->callees);
+    shrink(&body->variables);
+  } else if (body->appends && programs->task->result != RESULT_DONE) {
+    /* The file to which it appends can depend on each line's directory and variables. */
+    struct program discarded = {0};
+    read_callees(programs, &discarded, path, text);
+    free(discarded.callees.data);
+    free(discarded.variables.data);
+  }
+}
+
+/* Adds what a script or a function uses. It is read once, or once in each directory if that matters. */
+static void use_body(struct programs *programs, struct program *program, const char *path, const char *text) {
+  struct program *body = program->first_body;
+  if (!program->is_being_read) {
+    if (body == NULL || body->uses_directory)
+      body = programs_named(programs, script_format(&programs->script, "%s in %s", program->name, script_directory(&programs->script)));
+    if (program->first_body == NULL) program->first_body = body;
+    program->is_being_read = true;
+    read_body(programs, body, path, text);
+    program->is_being_read = false;
+  }
+  programs_add_use(programs, body);
 }
 
 enum role { AS_PROGRAM, AS_SHELL_SCRIPT, AS_SOURCE };
@@ -130,15 +153,17 @@ static void use_file(struct programs *programs, struct program *program, const c
       digest_file(programs, program, path, &status);
       const bool is_text = script_first_line(path, line);
       program->is_compiled = !is_text && role == AS_PROGRAM;
-      if (role == AS_SHELL_SCRIPT || (role == AS_PROGRAM && is_text && script_is_for_shell(line))) read_callees(programs, program, path, NULL);
+      program->is_script = role == AS_SHELL_SCRIPT || (role == AS_PROGRAM && is_text && script_is_for_shell(line));
     }
-  } else find_appends(programs, program, path, NULL);
+  }
   programs_add_use(programs, program);
+  if (program->is_script) use_body(programs, program, path, NULL);
 }
 
 static void use_word(struct programs *programs, const char *word, enum role role) {
   char path[PATH_MAX];
   if (!programs_resolve(programs, word, path)) return;
+  if (programs->caller != NULL && word[0] != '/') programs->caller->uses_directory = true;
   struct program *program = programs_at(programs, path);
   /* A shell also looks for its file in PATH. */
   const bool searches = role == AS_SHELL_SCRIPT && strchr(word, '/') == NULL && strspn(program->value, "0123456789abcdef") == 0;
@@ -168,11 +193,9 @@ static void use_program(struct programs *programs, const char *word) {
   if (script_defines_function(&programs->script, word)) return;
   if (body != NULL) {
     struct program *function = programs_named(programs, script_format(&programs->script, "%s()", word));
-    const bool is_new = function->value[0] == '\0';
-    if (is_new) version_of_text(body, function->value);
-    if (is_new) read_callees(programs, function, NULL, body);
-    else find_appends(programs, function, NULL, body);
+    if (function->value[0] == '\0') version_of_text(body, function->value);
     programs_add_use(programs, function);
+    use_body(programs, function, NULL, body);
   } else if (name == word) use_name(programs, word);
   else if (!is_listed("/bin/* /usr/bin/*", word) || standard_kind(name) == PROGRAM_NONE) use_word(programs, word, AS_PROGRAM);
 }

@@ -9,21 +9,29 @@
 /* This starts the name of an input, because the same file can also be a program. */
 #define INPUT_PREFIX "<"
 
-/* A program, a function, an input or a variable on which results depend. */
+/*
+ * A program, a function, an input or a variable on which results depend. The *body* of a script or function is a further entry without a
+ * value, which holds what that text uses in one directory.
+ */
 struct program {
   char *name;                /* "./simulate", "python3", "/opt/run", "train()", "<./step.ini" or "$SIZE" */
   char value[VERSION_BYTES]; /* empty until a line uses it */
   char *path;                /* NULL unless it is a file */
   uint64_t stamp;            /* of that file before `value` was read, or 0 */
-  struct buffer callees;     /* a pointer to each program that a script or function runs */
-  struct buffer variables;   /* a pointer to each variable that it or its callees take from the caller */
+  struct program *first_body;
   bool is_ignored;           /* a line writes or builds it, or it belongs to the login */
   bool may_be_written;       /* a line runs another command before it uses the file, or passes it as an argument */
   bool follows_build;        /* that command is a tool such as make */
-  bool builds;               /* it runs such a tool */
-  bool appends;              /* it appends to a file */
-  bool is_compiled, is_input;
+  bool is_compiled, is_script, is_input, is_being_read;
   struct task *first_appender; /* the first unfinished task that appends to this file */
+
+  /* These describe a body. */
+  struct buffer callees;   /* a pointer to each program and body that it runs */
+  struct buffer variables; /* a pointer to each variable that it takes from its caller */
+  bool is_read;
+  bool builds;         /* it runs a tool such as make */
+  bool appends;        /* it appends to a file */
+  bool uses_directory; /* it runs a program by a relative path */
 
   uint32_t used_for, checked_for; /* the position of the result for which variables.c and stale.c have taken it last */
   /* These belong to watch.c. */
