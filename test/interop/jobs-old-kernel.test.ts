@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "n
 import { basename, join } from "node:path";
 import { after, it, type TestContext } from "node:test";
 import { execa } from "execa";
-import { encodeMigratableSpawn, frame } from "../../agent/cluster/local/frames.ts";
+import { encodeMigratableSpawn, encodeTimeLeft, frame } from "../../agent/cluster/local/frames.ts";
 import { Native } from "../../agent/cluster/local/native.ts";
 import { root, startJob } from "../support/jobs/mexecd-job.ts";
 import { passingAgent } from "../support/migration/passing-agent.ts";
@@ -70,8 +70,14 @@ it("jobs run on a machine that has mounted only cgroup v1", timeLimit(60), async
     "mkdir /sys/fs/cgroup/systemd",
     "mount -t cgroup -o none,name=systemd none /sys/fs/cgroup/systemd",
   ].join(" && ");
-  const native = await mexecdAfter(t, `exec unshare --mount sh -c '${legacy} && exec "$@"' -`);
+  const native = await mexecdAfter(t, `exec unshare --mount sh -c '${legacy} && exec "$@"' - ${oldKernel}`);
   assert.equal(await shell(native, "findmnt -n -t cgroup2 -o TARGET"), "/run/provision-cgroup\n");
+  assert.equal(await shell(native, "(sleep 1.2; echo late) &"), "late\n");
+  const saves = `trap "trap : TERM; echo saved; exit" TERM; touch ${place}/saves; while :; do sleep 0.05; done`;
+  const { job, ended } = startJob(native, ["/bin/sh", "-c", `setsid -w sh -c '${saves}' 2>/dev/null; true`]);
+  await until("the job is ready", () => existsSync(join(place, "saves")));
+  job.send(frame.limitTime, encodeTimeLeft(0));
+  assert.equal((await ended).output, "saved\n");
 });
 
 it(

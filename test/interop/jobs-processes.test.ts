@@ -279,6 +279,8 @@ describe("while an agent is stalled", timeLimit(120), () => {
       );
       for (const { startedAtMs = 0, endedAtMs = Infinity } of records.slice(0, -1))
         assert.ok(endedAtMs - startedAtMs < limitMs, "the record includes the stall");
+      // An mexec at home repeats a report that the stalled agent has not confirmed.
+      await until("no mexec is left", () => cluster.processes("mexec\0-n\0n001", 1).length === 0);
     });
   }
 });

@@ -68,7 +68,7 @@ const withSpinner = [
   `(until [ -e busy ]; do sleep 0.5; done
     while [ -e busy ]; do
       end=$((\${EPOCHREALTIME/./} + 100000)); while ((\${EPOCHREALTIME/./} < end)); do :; done; sleep 0.3
-    done) >/dev/null 2>&1 & "$@"; exit`,
+    done) >/dev/null 2>&1 & "$@"; status=$?; kill $! 2>/dev/null; exit $status`,
   "bash",
 ];
 
