@@ -280,7 +280,6 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
     "job-ids.ts",
     "job-runs.ts",
     "processes.ts",
-    "submitted.ts",
     "time-limit.ts",
   ],
   "agent/cluster/migration": [

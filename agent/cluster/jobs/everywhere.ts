@@ -163,7 +163,16 @@ function wholeEnd(
   const ends = runs.flatMap((run) => (run.is === "ended" ? run.end : []));
   const unusual = ends.findLast(({ outcome }) => outcome !== "exited" && outcome !== "not-started");
   const outcome = hasAnyRun(runs) ? "exited" : "not-started";
-  return { ...(unusual ?? { outcome, status }), endedAtMs: bootClockMs(), ...explained };
+  return { ...(unusual ?? { outcome, status }), ...spanOf(ends), ...explained };
+}
+
+/** Returns the first start and the last end, as the nodes have reported them. A run that has not exited has no times. */
+function spanOf(ends: readonly JobEnd[]): Pick<JobEnd, "startedAtMs" | "endedAtMs"> {
+  const nowMs = bootClockMs();
+  return {
+    startedAtMs: Math.min(nowMs, ...ends.map(({ startedAtMs = nowMs }) => startedAtMs)),
+    endedAtMs: Math.max(0, ...ends.map(({ endedAtMs = nowMs }) => endedAtMs)),
+  };
 }
 
 /** True when it was the last. */

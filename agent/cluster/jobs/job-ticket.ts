@@ -8,8 +8,6 @@ export class JobTicket implements Ticket {
   order?: number;
   submittedAtMs?: number;
   blocked?: NonNullable<Ticket["blocked"]>;
-  /** The job is not placed before this time of `bootClockMs`. */
-  notBeforeMs = 0;
 
   /** Lets the job start without a free slot. */
   markNeeded(): void {

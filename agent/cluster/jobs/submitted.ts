@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { JobReport } from "../../../common/job-records.ts";
 import { bootClockMs } from "../gossip/clock.ts";
 import { frame } from "../local/frames.ts";
@@ -18,6 +17,7 @@ import { listedJob } from "./listed-job.ts";
 import type { OutOfSight } from "./lost-lines.ts";
 import type { Placer } from "./placer.ts";
 import { isAlive, readProcess } from "./processes.ts";
+import { RecoveryOrder } from "./recovery-order.ts";
 import { RetryLines } from "./retry-lines.ts";
 import { storedJobOf } from "./stored-state.ts";
 import { type JobDeps, type JobOrigin, SubmittedJob } from "./submitted-job.ts";
@@ -51,9 +51,6 @@ export type Submission = {
   partOf?: string | undefined;
 } & Pick<ClientProcess, "signalsJob">;
 
-/** The waiting jobs of the previous agent get this time to reconnect, and are then placed in their old order. */
-const reconnectMs = 1500;
-
 /** The most IDs that are kept for clients which have not submitted their job yet. */
 const promisedIds = 10_000;
 
@@ -75,6 +72,7 @@ export class SubmittedJobs {
   /** By the PID of the client. */
   readonly #promised = new Map<number, string>();
   readonly #watch = new ClientWatch();
+  readonly #recovered = new RecoveryOrder();
   readonly #notices = new WaitNotices((job) => this.#clients.get(job)?.connection);
   readonly #guard = new DeadlockGuard(() =>
     [...this.#jobs.values()].filter(({ state }) => isWaiting(state) || holdsSlot(state)),
@@ -200,9 +198,9 @@ export class SubmittedJobs {
     // The order is negative, so these jobs come before all new ones.
     job.ticket.order = submittedAtMs - this.#startedAtMs;
     job.ticket.submittedAtMs = submittedAtMs;
-    job.ticket.notBeforeMs = bootClockMs() + reconnectMs + this.#count;
     const isClientAlive = process !== undefined && isAlive(process);
     const next = job.dispatch({ kind: "agentRestarted", home: node(), isClientAlive });
+    if (next.is === "waiting" || next.is === "unconfirmed") this.#recovered.add(job);
     if (next.is === "here") this.#watch.add(job, next.claim && hold(next.claim));
     else this.#updateWatch(job);
     return true;
@@ -215,8 +213,8 @@ export class SubmittedJobs {
       this.#watch.atHome.check();
       const job = request.ticket && this.#byTicket.get(request.ticket);
       if (job === undefined) return await place(request, options);
-      const delayMs = job.ticket.notBeforeMs - bootClockMs();
-      if (delayMs > 0) await sleep(delayMs, 0, { signal: options.signal });
+      const gate = this.#recovered.gateOf(job);
+      if (gate !== undefined) await gate.then(() => options.signal.throwIfAborted());
       const waits = (line: string, isGuess: boolean): void => {
         job.dispatch({ kind: "queued", node: request.nodes?.[0] });
         this.#notices.waits(job, line, isGuess);

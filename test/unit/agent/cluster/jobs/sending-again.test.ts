@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { bootClockMs } from "../../../../../agent/cluster/gossip/clock.ts";
 import { JobConfirmation } from "../../../../../agent/cluster/jobs/confirmation.ts";
 import { JobHome } from "../../../../../agent/cluster/jobs/home.ts";
@@ -152,9 +153,8 @@ test("a restarted agent sends a job again that has not arrived, and the late cop
   const take = await late.promise;
   const home = site.startHome();
   home.submit({ resumes: true });
-  await until("the question", () => JSON.stringify(home.ledger.entries()[0].submitted).includes('"waiting"'));
-  take();
   await handedOver(home);
+  take();
   assert.equal(site.runs, 1);
 });
 
@@ -229,6 +229,29 @@ test("a ledger of the first format keeps its jobs", () => {
     ["waiting", "waiting", "running", "running"],
   );
   assert.match(jobs[1].waitReason, /n002 has not confirmed/);
+});
+
+test("waiting jobs keep their order through a restart, even if the oldest client connects last", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const site = scene();
+  const pids = [process.pid, process.ppid];
+  writeFileSync(
+    site.files.home,
+    firstFormat(pids.map((pid) => ({ role: "client", process: readProcess(pid) }))),
+  );
+  const { submitted } = site.startHome();
+  const order: number[] = [];
+  const place = submitted.tracking(async ({ cores }, { waits }) => {
+    order.push(cores);
+    waits("waiting", false);
+  });
+  for (const index of [1, 0]) {
+    const { ticket } = submitted.resume({ caller: { ...caller, pid: pids[index] } });
+    void place({ ticket, cores: index }, new AbortController());
+    t.mock.timers.tick(3000);
+    await nextTurn();
+  }
+  assert.deepEqual(order, [0, 1]);
 });
 
 test("a restart with 2,000 waiting jobs reads /proc a few times for each", async (t) => {
