@@ -160,7 +160,7 @@ test("a reserved port admits the head and no user, also while the head is stoppe
   const sleeper = await child();
   process.kill(Number(sleeper), "SIGKILL");
   await until("the child is replaced", async () => !["", sleeper].includes(await child()));
-  assert.equal(readFileSync(`/proc/${first}/comm`, "utf8"), "port-holder");
+  assert.equal(readFileSync(`/proc/${first}/comm`, "utf8"), "port-holder\n");
   await head.start();
   assert.match((await request()).stdout, /"unauthenticated"/);
   // The head restarts the unit of the reservation while it listens.
