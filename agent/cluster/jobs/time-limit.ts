@@ -38,10 +38,11 @@ export class RunClock {
     clearTimeout(this.#timer);
   }
 
-  /** Adds the times to the run's result, or replaces it if the run has timed out. */
+  /** Adds the times and the reason to the run's result, or replaces it if the run has timed out. */
   complete(end: JobEnd): JobEnd {
     const times = this.#times;
-    const result = (times?.timedOut ?? this.#hasExpired) ? timedOut(end) : end;
+    const explained = times === undefined || times.reason === "" ? end : { ...end, reason: times.reason };
+    const result = (times?.timedOut ?? this.#hasExpired) ? timedOut(explained) : explained;
     if (times?.startedAtMs === undefined) return result;
     // The node has another clock, so only the duration counts. This agent may have learned of the start late.
     const ranMs = times.endedAtMs - times.startedAtMs;

@@ -178,7 +178,12 @@ export function encodeTimeLeft(ms: number): Buffer {
 }
 
 /** mexecd stamps these times with the `bootClockMs` of its machine. A job that has moved there has no start. */
-export type RunTimes = { timedOut: boolean; startedAtMs: number | undefined; endedAtMs: number };
+export type RunTimes = {
+  timedOut: boolean;
+  startedAtMs: number | undefined;
+  endedAtMs: number;
+  reason: string;
+};
 
 /** Reads the frame `times`, which precedes `exit`. */
 export function decodeTimes(payload: Uint8Array): RunTimes {
@@ -189,6 +194,7 @@ export function decodeTimes(payload: Uint8Array): RunTimes {
     timedOut: bytes[0] === 1,
     startedAtMs: startedAtMs === 0 ? undefined : startedAtMs,
     endedAtMs: Number(bytes.readBigUInt64LE(9)),
+    reason: bytes.toString("utf8", 17),
   };
 }
 

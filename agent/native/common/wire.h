@@ -65,7 +65,8 @@ enum frame {
   FRAME_RUNNING = 166,    /* u32 PID of a migratable job's init. For another detached job: its start is over, or it has survived */
   FRAME_SNAPSHOT = 167,   /* state of the job's streams (migratable-streams.c); empty if HOLD failed */
   FRAME_RESTORED = 168,   /* CRIU has restored the job and waits for RESUME */
-  FRAME_TIMES = 169,      /* precedes EXIT: u8 timed out, u64 start (0 for a job that has moved here), u64 end, in ms of CLOCK_MONOTONIC */
+  FRAME_TIMES = 169,      /* precedes EXIT: u8 timed out, u64 start (0 for a job that has moved here), u64 end, in ms of CLOCK_MONOTONIC;
+                           * then the reason for the job's record, which may be empty */
 };
 
 #define CONNECTION_BIT 0x80000000u

@@ -35,26 +35,27 @@ static void check_at(struct job *job, int64_t time_ms) {
   add_timed(job);
 }
 
-static void tell_times(const struct job *job) {
+static void tell_times(const struct job *job, const struct buffer *reason) {
   struct buffer words = {0};
   buffer_add8(&words, job->timed_out);
   buffer_add64(&words, (uint64_t)job->started_ms);
   buffer_add64(&words, (uint64_t)job->ended_ms);
+  if (reason->length > 0) buffer_add(&words, buffer_bytes(reason), reason->length);
   tell(FRAME_TIMES, job->id, buffer_bytes(&words), words.length);
   free(words.data);
 }
 
 void job_tell_exit(const struct job *job) {
-  struct buffer words = {0};
+  struct buffer words = {0}, reason = {0};
   const int status = job->left.status;
   buffer_add8(&words, WIFSIGNALED(status));
   buffer_add8(&words, (uint8_t)(WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status)));
   buffer_add64(&words, job->consumed);
   buffer_add64(&words, job->processor);
   buffer_add64(&words, (uint64_t)job->usage.ru_maxrss);
-  job_report_limits(job);
-  if (job->left.killed != KILLED_NOTHING && !job->timed_out) job_notify(job, leftovers_notice(job->left.killed));
-  tell_times(job);
+  job_explain_end(job, &reason);
+  tell_times(job, &reason);
+  free(reason.data);
   tell(FRAME_EXIT, job->id, buffer_bytes(&words), words.length);
   free(words.data);
 }

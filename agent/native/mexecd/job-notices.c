@@ -17,17 +17,24 @@ void job_notify(const struct job *job, const char *text) {
   tell(job->is_kept ? FRAME_NOTE : FRAME_STDERR, job->id, line, strlen(line));
 }
 
-void job_report_limits(const struct job *job) {
+static void explain(const struct job *job, const char *text, struct buffer *reason) {
+  job_notify(job, text);
+  if (reason->length > 0) buffer_add(reason, "; ", 2);
+  buffer_add(reason, text, strlen(text));
+}
+
+void job_explain_end(const struct job *job, struct buffer *reason) {
   char text[256];
   const struct limits_reached reached = group_limits_reached(job->group);
   if (reached.memory) {
     const int length = snprintf(text, sizeof text, "out of memory: the kernel killed a process of this job");
     if (reached.memory_limit > 0)
       snprintf(text + length, sizeof text - (size_t)length, "; jobs and their files in RAM may use %llu MiB", reached.memory_limit >> 20);
-    job_notify(job, text);
+    explain(job, text, reason);
   }
   if (reached.processes) {
     snprintf(text, sizeof text, "too many processes: a job may have %llu processes and threads", reached.process_limit);
-    job_notify(job, text);
+    explain(job, text, reason);
   }
+  if (job->left.killed != KILLED_NOTHING && !job->timed_out) explain(job, leftovers_notice(job->left.killed), reason);
 }

@@ -98,8 +98,8 @@ void job_finish(struct job *job);
 
 /* Sends a line to the job's standard error. The agent appends it to the output file of a detached job. */
 void job_notify(const struct job *job, const char *text);
-/* Tells the user if the ended job has run out of memory or processes. */
-void job_report_limits(const struct job *job);
+/* Notifies the user of the limits that an ended job has reached and of its killed processes, and adds the same to `reason`. */
+void job_explain_end(const struct job *job, struct buffer *reason);
 
 /* Starts the refresh for a new job. Sets `gate` to a descriptor for process_pass_gate, which the caller closes after the fork, or to 0 if
  * there is nothing to wait for. Returns false with errno set on failure. */
