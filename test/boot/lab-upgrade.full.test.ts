@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { parse, stringify } from "yaml";
@@ -103,7 +103,43 @@ async function startCounting(lab: BootLab, name: string) {
   };
 }
 
-test("the nodes and a job keep running through the upgrade", timeLimit(3600), async () => {
+/**
+ * Detaches a job on the only core of n002, and queues one from the head and one from n001 behind it. The result checks that they still run and
+ * wait, lets them end, and checks that each has run once.
+ */
+async function startQueue(lab: BootLab, name: string) {
+  const inDirectory = `cd ${directory.replace(paths.shared, "/shared")}`;
+  const script = `echo "$MEXEC_JOB" >>${name}.started; until [ -e ${name}.go ]; do sleep 1; done`;
+  writeFileSync(join(directory, `${name}.job`), script);
+  const words = ["--detach", "--nodes", "n002", "--cores", "1", "--memory", "8M", "sh", `${name}.job`];
+  const fromHead = async () =>
+    expectSuccess(await labJobs(lab).run("mexec", ["--chdir", directory, ...words]), words).stdout;
+  const fromNode = () => lab.on("n001", `${asUser} sh -c '${inDirectory}; mexec ${words.join(" ")}'`);
+  const started = () =>
+    readFileSync(join(directory, `${name}.started`), "utf8")
+      .split("\n")
+      .slice(0, -1);
+  const ids = [await fromHead()];
+  await eventually(
+    "the first job runs",
+    120,
+    async () => existsSync(join(directory, `${name}.started`)) || undefined,
+  );
+  ids.push(await fromHead(), await fromNode());
+  return async (now: BootLab) => {
+    const jobs = labJobs(now);
+    await eventually("one job runs, and two wait", 180, async () => {
+      const listed = JSON.parse((await jobs.run("mps", ["--json"])).stdout || "[]");
+      const states = ids.map((id) => listed.find((job) => job.id === id)?.state);
+      return states.join() === "running,waiting,waiting" || undefined;
+    });
+    writeFileSync(join(directory, `${name}.go`), "");
+    expectSuccess(await jobs.run("mps", ["--wait", ...ids]), ["mps --wait"]);
+    assert.deepEqual(started().toSorted(), ids.toSorted());
+  };
+}
+
+test("the nodes and their jobs keep running and waiting through the upgrade", timeLimit(3600), async () => {
   await checkOut(release, join(place, "release"));
   const build = '"$2" build-image debian-13 --image-store "$1"';
   const { store } = await privateStore("debian-13", await keptStore(release, build, oldCommand));
@@ -115,11 +151,13 @@ test("the nodes and a job keep running through the upgrade", timeLimit(3600), as
   for (const node of nodes) expectSuccess(await old.lab("power", node, "reset"), ["lab power"]);
   await untilReporting(old);
   const assertJobSurvived = await startCounting(old, "upgrade");
+  const assertQueueSurvived = await startQueue(old, "queue");
   const before = await bootIds(old);
 
   await stopHead();
   await startHead(current);
   await assertJobSurvived(current);
+  await assertQueueSurvived(current);
   await assertRunsJob(current, "n001");
   await run(current, "set-node", "n001", "--setting", "hosts.licenses=10.77.0.99");
   await eventually("n001 has the new name", 120, async () => {

@@ -18,6 +18,15 @@ const steps: Step[] = [
   "cut a node's power",
 ];
 
-test("no job starves, no reservation is exceeded, and every record is true", timeLimit(600), (t) =>
-  runJobCampaign(t, seed, steps),
+const slowSteps: Step[] = [
+  "submit without an agent",
+  "lose messages",
+  "fill /run",
+  "stall an agent",
+  "leave background work",
+  "lose a node twice, a minute apart",
+];
+
+test("no job starves, no reservation is exceeded, and every record is true", timeLimit(900), (t) =>
+  runJobCampaign(t, seed, [...steps, ...slowSteps]),
 );

@@ -4,8 +4,8 @@ import { timeLimit } from "../support/general/time-limit.ts";
 import { runJobCampaign } from "../support/jobs-campaign/campaign.ts";
 
 // To repeat a failed sequence first, set PROVISION_TEST_SEED to the seed in its message.
-for (let seed = testSeed; seed < testSeed + 5; seed++) {
-  test(`jobs keep their reservations and records through 20 steps (seed ${seed})`, timeLimit(1200), (t) =>
-    runJobCampaign(t, seed, 20),
+for (let seed = testSeed; seed < testSeed + 10; seed++) {
+  test(`jobs keep their reservations and records through 13 steps (seed ${seed})`, timeLimit(1200), (t) =>
+    runJobCampaign(t, seed, 8),
   );
 }

@@ -6,10 +6,19 @@ import type { RecordedJob } from "../../../common/job-records.ts";
 import { scaled } from "../general/time-limit.ts";
 import { outcomeOf } from "../jobs/job-outcomes.ts";
 import { memoryMiB } from "./machine.ts";
-import { fileOf, hasFinished, hasStarted, type Job, type Part, type Running, type Work } from "./work.ts";
+import {
+  fileOf,
+  hasFinished,
+  hasStarted,
+  helperFate,
+  type Job,
+  type Part,
+  type Running,
+  type Work,
+} from "./work.ts";
 
 /** The head derives a record's times from their ages, so the delay of a report shifts them. */
-const slackMs = scaled(5000);
+export const slackMs = scaled(5000);
 
 const linesOf = (file: string): string[] =>
   (orUndefined(() => readFileSync(file, "utf8")) ?? "").split("\n").slice(0, -1);
@@ -51,6 +60,7 @@ export function judgeReservations(work: Work): void {
 function mayBeLost(job: Job): boolean {
   const nodes = job.tasks === undefined ? nodesOf(job) : [job.home];
   return job.faults.some(({ kind, machine, hadStarted }) => {
+    if (kind === "space") return !hasStarted(job);
     if (job.isDetached) return kind === "power" && (!hadStarted || nodes.includes(machine));
     return machine === job.home || (kind !== "head" && (!hadStarted || nodes.includes(machine)));
   });
@@ -59,7 +69,8 @@ function mayBeLost(job: Job): boolean {
 function trueOutcomes(job: Job): string[] {
   const unstarted = hasStarted(job) ? [] : ["not-started"];
   if (job.wasKilled) return ["signalled 15", ...unstarted];
-  const own = hasFinished(job) || job.ending === "timeout" ? [job.ending] : [];
+  const isCutOff = job.leaves === "work" && helperFate(job) === "is killed";
+  const own = hasFinished(job) || job.ending === "timeout" ? [isCutOff ? "exited 255" : job.ending] : [];
   if (!mayBeLost(job)) return own;
   // An attached job is lost with its client or its connection, even if its process still finishes.
   const hasLostClient = !job.isDetached && job.client?.status !== statusOf(job.ending);
@@ -105,7 +116,18 @@ export function judgeRecord(job: Job, record: RecordedJob): void {
   if (!isLost && job.parts.every((part) => part.usage !== undefined && startsOf(part).length === 1))
     judgeUsage(job, record);
   if (isDetached && tasks === undefined && hasFinished(job)) judgeOutput(job, record);
+  if (!isDetached && job.leaves !== undefined)
+    assert.match(client.stderr, losesHelper(job) ? /^mexec: .*$/ : /^$/, "a killed helper adds one line");
 }
+
+/** @throws unless a job that `mexec --detach` has refused has an error message, and has not run */
+export function judgeRefusal(job: Job, records: readonly RecordedJob[]): void {
+  assert.match(job.client.stderr, /^mexec: /, `the refusal of ${job.name}`);
+  assert.ok(!hasStarted(job), `${job.name} was refused, but has run`);
+  for (const record of records) assert.equal(outcomeOf(record), "not-started", `the record of ${job.name}`);
+}
+
+const losesHelper = (job: Job): boolean => job.leaves !== undefined && helperFate(job) === "is killed";
 
 function judgeStarts(part: Part, record: RecordedJob): void {
   const { user, cores, tasks, faults } = part.job;
@@ -141,6 +163,11 @@ function judgeTimes(job: Job, { submittedAtMs, startedAtMs, endedAtMs, outcome }
   assert.notEqual(startedAtMs, undefined);
   inOrder("its start", startedAtMs, firstWrite("start"));
   inOrder("its end", firstWrite("end"), endedAtMs, job.isDetached ? undefined : job.client.atMs);
+  if (job.tasks !== undefined) return;
+  // The times are those of the events, however late an agent learns of them.
+  inOrder("its start", firstWrite("start"), startedAtMs);
+  if (job.leaves === undefined) inOrder("its end", endedAtMs, firstWrite("end"));
+  else if (helperFate(job) === "is awaited") inOrder("its end", firstWrite("result"), endedAtMs);
 }
 
 /** The bounds leave room for `mexec` and the shell's children, but not for the figures of a job with another ballast. */
@@ -155,8 +182,10 @@ function judgeUsage({ parts }: Job, { cpuSeconds, peakMemoryBytes }: RecordedJob
   within("peak memory", peakMemoryBytes, resident * 0.8, peaks);
 }
 
-function judgeOutput({ name, user, ending }: Job, { id }: RecordedJob): void {
+function judgeOutput(job: Job, { id }: RecordedJob): void {
+  const { name, user, ending } = job;
   const lines = linesOf(join(user.directory, `mexec-${id}.out`));
   assert.deepEqual(lines.slice(0, 2), [`${name} starts`, `${name} ends`]);
-  assert.equal(lines.length, ending === "exited 0" ? 2 : 3, `a failure adds one line:\n${lines.join("\n")}`);
+  const added = Number(ending !== "exited 0") + Number(losesHelper(job));
+  assert.equal(lines.length, 2 + added, `a failure or a killed helper adds one line:\n${lines.join("\n")}`);
 }

@@ -2,6 +2,7 @@ import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { dirname, join } from "node:path";
 import { execa } from "execa";
 import { orUndefined } from "../../../common/errors.ts";
+import { peerPort } from "../../../common/membership.ts";
 import { readArchive } from "../../../server/features/test-beds/simulate/overlay-archive.ts";
 import { createPrivateCgroup } from "../general/private-cgroup.ts";
 import { until } from "../general/until.ts";
@@ -10,13 +11,16 @@ import type { Rack } from "../network/netns.ts";
 
 export const memoryMiB = 2048;
 
+/** No message between the agents reaches this size by itself, and TCP still sends it as one packet on a virtual cable. */
+export const largePacketBytes = 8000;
+
 /**
  * This script is a node's init. Its root consists of the overlay and the host's /usr, and it cannot change the host's kernel.
  * The agent sees `$cores` cores, a constant amount of free memory, and the shared directory as an NFS mount.
  */
 const init = String.raw`
-mount -t tmpfs -o mode=755 none root; cp -a overlay/. root; cd root
-mkdir -p .work .old proc sys dev tmp run/provision run/rootfsbase run/systemd/system run/systemd/units usr/bin ".$shared"
+mount -t tmpfs -o mode=755 none root; mkdir root/run; mount -t tmpfs -o mode=755,size=16m none root/run; cp -a overlay/. root; cd root
+mkdir -p .init .work .old proc sys dev tmp run/provision run/rootfsbase run/systemd/system run/systemd/units usr/bin ".$shared"
 for name in bin sbin lib lib64; do ln -s usr/$name $name; done
 for name in mexec mps mkill; do ln -sf /usr/lib/provision/mexec usr/bin/$name; done
 for name in systemctl journalctl; do ln -sf true usr/bin/$name; done
@@ -24,17 +28,21 @@ for name in systemctl journalctl; do ln -sf true usr/bin/$name; done
 mount -t overlay -o lowerdir=/usr,upperdir=usr,workdir=.work none usr
 mount --bind "$runtime" usr/lib/provision/node; mount --bind "$shared" ".$shared"
 mount -t proc none proc; mount -o bind,ro proc/sys proc/sys; mount -t sysfs -o ro none sys; mount -t cgroup2 none sys/fs/cgroup
-mknod -m 666 dev/null c 1 3; mknod -m 666 dev/urandom c 1 9
-echo 0-$((cores - 1)) >run/online; mount --bind run/online sys/devices/system/cpu/online
-printf '%s: ${memoryMiB * 1024} kB\n' MemTotal MemFree MemAvailable >run/meminfo; mount --bind run/meminfo proc/meminfo
+mknod -m 666 dev/null c 1 3; mknod -m 666 dev/zero c 1 5; mknod -m 666 dev/urandom c 1 9
+echo 0-$((cores - 1)) >.init/online; mount --bind .init/online sys/devices/system/cpu/online
+printf '%s: ${memoryMiB * 1024} kB\n' MemTotal MemFree MemAvailable >.init/meminfo; mount --bind .init/meminfo proc/meminfo
 pivot_root . .old; umount -l /.old; cd /
-{ cat /proc/self/mountinfo; echo "1 1 0:1 / $shared rw - nfs4 10.77.0.1:$shared rw"; } >/run/mountinfo
+{ cat /proc/self/mountinfo; echo "1 1 0:1 / $shared rw - nfs4 10.77.0.1:$shared rw"; } >/.init/mountinfo
 while :; do
-  setpriv --bounding-set -sys_boot,-sys_module,-sys_time,-sys_rawio,-mknod sh -ec 'grep -v Cpus_allowed /proc/$$/status >/run/status
-    for name in mountinfo status; do mount --bind /run/$name /proc/$$/$name; done
+  setpriv --bounding-set -sys_boot,-sys_module,-sys_time,-sys_rawio,-mknod sh -ec 'grep -v Cpus_allowed /proc/$$/status >/.init/status
+    for name in mountinfo status; do mount --bind /.init/$name /proc/$$/$name; done
     exec /usr/lib/provision/node --no-warnings /usr/lib/provision/agent.mjs /etc/provision/agent.json /run/provision /.' || :
   sleep 0.5
+  while [ -e /.init/hold ]; do sleep 0.2; done
 done`;
+
+/** Ends a fault. */
+type Repair = () => Promise<unknown>;
 
 export type Process = { pid: number; argv: string[] };
 
@@ -88,6 +96,45 @@ export class Machine {
     await until(`the next agent of ${this.name}`, () => (this.#agent() ?? old) !== old);
   }
 
+  signalAgent(signal: NodeJS.Signals): void {
+    process.kill(this.#agent(), signal);
+  }
+
+  /** Stops the agent, and keeps init from starting the next one. */
+  async stopAgent(): Promise<Repair> {
+    await this.#asRoot(": >/.init/hold");
+    this.signalAgent("SIGTERM");
+    await until(`the end of the agent of ${this.name}`, () => this.#agent() === undefined);
+    return () => this.#asRoot("rm /.init/hold");
+  }
+
+  async fillRun(): Promise<Repair> {
+    await this.#asRoot("! cat /dev/zero >/run/filler");
+    return () => this.#asRoot("rm /run/filler");
+  }
+
+  /** Drops all packets from and to the node. */
+  unplug(): Promise<Repair> {
+    return this.#filter("", "drop", "drop");
+  }
+
+  /** Drops the node's packets as soon as another agent sends it a large one. With `outgoing`, the node still receives that and all others. */
+  async failLinkAtLargePacket(directions: "both" | "outgoing") {
+    const set = "set sprung { type nf_proto; flags dynamic; }";
+    const drop = "meta nfproto @sprung drop";
+    const springs = ["sport", "dport"].map(
+      (port) => `tcp ${port} ${peerPort} meta length > ${largePacketBytes} add @sprung { meta nfproto };`,
+    );
+    return {
+      remove: await this.#filter(
+        set,
+        `${springs.join(" ")} ${directions === "both" ? drop : "accept"}`,
+        drop,
+      ),
+      hasSprung: async () => (await this.#nft("list set inet fault sprung")).includes("elements"),
+    };
+  }
+
   /** Returns the processes in the node's control groups. A zombie has no arguments. */
   processes(): Process[] {
     const read = (file: string): string => orUndefined(() => readFileSync(file, "utf8")) ?? "";
@@ -104,6 +151,26 @@ export class Machine {
   /** Returns the oldest process with the agent's arguments, because a child has them too until it executes its program. */
   #agent(): number | undefined {
     return this.processes().find(({ argv }) => argv[2] === "/usr/lib/provision/agent.mjs")?.pid;
+  }
+
+  async #asRoot(script: string): Promise<void> {
+    const [file, ...args] = this.enter;
+    await execa(file, [...args, "sh", "-ec", script]);
+  }
+
+  async #nft(commands: string): Promise<string> {
+    const { name, rack } = this.#options;
+    return (await rack.exec(rack.client(name), ["nft", "-f", "-"], { input: `${commands}\n` })).stdout;
+  }
+
+  /** Filters the packets on the node's cable. */
+  async #filter(sets: string, incoming: string, outgoing: string): Promise<Repair> {
+    await this.#nft(`table inet fault {
+      ${sets}
+      chain incoming { type filter hook input priority 0; iif lo accept; ${incoming}; }
+      chain outgoing { type filter hook output priority 0; oif lo accept; ${outgoing}; }
+    }`);
+    return () => this.#nft("delete table inet fault");
   }
 
   async #loadOverlay(): Promise<void> {

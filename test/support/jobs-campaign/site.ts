@@ -3,6 +3,7 @@ import { appendFileSync, chmodSync, chownSync, mkdirSync, writeFileSync } from "
 import { basename, join } from "node:path";
 import type { TestContext } from "node:test";
 import { execa } from "execa";
+import { readRecord } from "../../../server/base/os/child.ts";
 import { prepareAccounts, withMount } from "../../../server/features/test-beds/lab/accounts.ts";
 import { writeSyntheticImage } from "../../../server/features/test-beds/simulate/synthetic-image.ts";
 import { createPrivateCgroup } from "../general/private-cgroup.ts";
@@ -21,8 +22,11 @@ export const headName = "head";
 
 const coresOfNodes = { n1: 4, n2: 4, n3: 2 };
 
-/** Starts a real head with its agent, and three nodes. The users' directories are shared. */
-export async function createSite(t: TestContext) {
+/**
+ * Starts a real head with its agent, and three nodes. The users' directories are shared.
+ * @param firstCommand the `provision` of another release, which the head runs until `upgradeHead`
+ */
+export async function createSite(t: TestContext, firstCommand?: string) {
   const clients = Object.keys(coresOfNodes).map((name, at) => ({ name, address: `10.77.0.${11 + at}/24` }));
   const rack = await createRack({ clients });
   const cgroup = createPrivateCgroup();
@@ -39,7 +43,9 @@ export async function createSite(t: TestContext) {
   // The head would back up whatever lies beside its configuration.
   const scratch = temporaryDirectory(t);
   const etc = join(scratch, "etc");
-  const head = createHeadProcess(rack, directory, { nfsBackend: "none", headAgent: true, accounts: true });
+  const createHead = (command?: string) =>
+    createHeadProcess(rack, directory, { nfsBackend: "none", headAgent: true, accounts: true }, command);
+  let head = createHead(firstCommand);
   writeSyntheticImage(images, "debian-13", 4096);
   const imageEtc = join(images, "debian-13/current/rootfs/etc");
   mkdirSync(imageEtc);
@@ -111,7 +117,20 @@ export async function createSite(t: TestContext) {
     run,
     connected,
     startHead,
-    stopHead: head.stop,
+    stopHead: (signal: NodeJS.Signals) => head.stop(signal),
+    /** Kills the head's agent, and waits until the head has started the next one. */
+    async killHeadAgent(): Promise<void> {
+      const pid = () => readRecord(join(directory, "state/native/agent.json"))?.process?.pid;
+      const old = pid();
+      process.kill(old, "SIGKILL");
+      await until("the head's next agent", () => (pid() ?? old) !== old);
+    },
+    /** Replaces the head with that of this checkout. */
+    async upgradeHead(): Promise<void> {
+      await head.stop("SIGTERM");
+      head = createHead();
+      await startHead();
+    },
     async start(): Promise<void> {
       await startHead();
       const first = ["--mac", `${rack.client("n1").mac}+`, "--ip", "10.77.0.11+"];

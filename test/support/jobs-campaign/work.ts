@@ -4,15 +4,19 @@ import { closeSync, existsSync, openSync, readFileSync, writeFileSync, writeSync
 import { constants } from "node:os";
 import { join } from "node:path";
 import { orUndefined } from "../../../common/errors.ts";
-import type { Machine } from "./machine.ts";
+import { largePacketBytes, type Machine } from "./machine.ts";
 import type { Site, User } from "./site.ts";
 
-/** Every job runs this script. It notes where and as whom it runs, fills its memory, and waits for its gate, which is a named pipe. */
+/** Every job runs this script. It notes where and as whom it runs, fills its memory, may start a helper, and waits for its gate, which is a named pipe. */
 const program = `#!/bin/sh
 echo "$(uname -n) $(id -u) $PWD $MEXEC_JOB $OMP_NUM_THREADS" >>"$1.start"
 echo "$1 starts"
 ballast=$(printf "%0$2d" 0)
-: >"$1.ready"
+case $4 in
+  work) ./helper "$1" >/dev/null 2>&1 & ;;
+  daemon) setsid ./helper "$1" >/dev/null 2>&1 & ;;
+  *) : >"$1.ready" ;;
+esac
 read -r line <"$1.gate"
 echo "$1 ends"
 : >"$1.end"
@@ -20,7 +24,14 @@ echo "$1 ends"
 exit "$3"
 `;
 
-/** The last argument of the script, by the outcome that it leads to. The gate of a job with a timeout stays closed. */
+/** A job leaves this script in the background. */
+const helper = `#!/bin/sh
+: >"$1.ready"
+until [ -e "$1.released" ]; do sleep 0.2; done
+: >"$1.result"
+`;
+
+/** The third argument of the script, by the outcome that it leads to. The gate of a job with a timeout stays closed. */
 const endings = { "exited 0": "0", "exited 1": "1", "exited 3": "3", "signalled 9": "KILL", timeout: "0" };
 
 export type Order = {
@@ -32,6 +43,11 @@ export type Order = {
   nodes?: string;
   cores?: number;
   memoryMiB?: number;
+  timeoutSeconds?: number;
+  /** The job does not wait for its helper, which is in the job's session or in its own. Such a job must name one node. */
+  leaves?: "work" | "daemon";
+  /** The job's description is larger than any other message between the agents. */
+  isLarge?: boolean;
   /** With this number of tasks, the job is a list. */
   tasks?: number;
 };
@@ -46,7 +62,11 @@ export type Part = {
 };
 
 /** `hadStarted` refers to the job that the fault has met. */
-export type Fault = { kind: "agent" | "power" | "head"; machine: string; hadStarted: boolean };
+export type Fault = {
+  kind: "agent" | "power" | "head" | "link" | "space";
+  machine: string;
+  hadStarted: boolean;
+};
 
 export type Job = Order & {
   name: string;
@@ -64,16 +84,24 @@ export type Running = { part: Part; machine: Machine; pid: number };
 export const fileOf = ({ name, job }: Part, suffix: string): string =>
   join(job.user.directory, `${name}.${suffix}`);
 
-export const has = (part: Part, suffix: "start" | "ready" | "end"): boolean =>
+export const has = (part: Part, suffix: "start" | "ready" | "end" | "result"): boolean =>
   existsSync(fileOf(part, suffix));
 
 export const hasStarted = ({ parts }: Job): boolean => parts.some((part) => has(part, "start"));
 
 export const hasFinished = ({ parts }: Job): boolean => parts.every((part) => has(part, "end"));
 
+/** Returns what must happen to the helper that a job leaves behind. */
+export function helperFate({ home, nodes, isDetached, leaves }: Job): "runs on" | "is awaited" | "is killed" {
+  if (nodes === home) return "runs on";
+  return isDetached && leaves === "work" ? "is awaited" : "is killed";
+}
+
 /** The users' jobs. A job runs until the campaign opens its gate, so no result depends on the machine's speed. */
 export class Work {
   readonly jobs: Job[] = [];
+  /** The detached jobs for which `mexec` has returned an error. They are not in `jobs`. */
+  readonly refused: Job[] = [];
   readonly #parts = new Map<string, Part>();
   readonly #site: Site;
   readonly #log: (line: string) => void;
@@ -81,14 +109,27 @@ export class Work {
   constructor(site: Site, log: (line: string) => void) {
     this.#site = site;
     this.#log = log;
-    for (const { directory } of site.users) writeFileSync(join(directory, "job"), program, { mode: 0o755 });
+    for (const { directory } of site.users) {
+      writeFileSync(join(directory, "job"), program, { mode: 0o755 });
+      writeFileSync(join(directory, "helper"), helper, { mode: 0o755 });
+    }
   }
 
   /** Starts `mexec`, and waits for it if the job is detached. */
   async submit(order: Order): Promise<Job> {
+    const job = await this.offer(order);
+    const refused = this.refused.at(-1);
+    assert.ok(job, `${refused?.name} was refused: ${refused?.client.stderr}`);
+    return job;
+  }
+
+  /** Like `submit`, but returns undefined if a detached job is refused. */
+  async offer(order: Order): Promise<Job | undefined> {
     const { user, home, isDetached, ending, ballastBytes, nodes, cores, memoryMiB, tasks } = order;
-    const name = `j${this.jobs.length + 1}`;
-    const commandOf = (part: string): string[] => ["./job", part, `${ballastBytes}`, endings[ending]];
+    const { leaves = [], isLarge, timeoutSeconds = ending === "timeout" ? 1 : undefined } = order;
+    const name = `j${this.jobs.length + this.refused.length + 1}`;
+    const commandOf = (part: string): string[] =>
+      ["./job", part, `${ballastBytes}`, endings[ending], leaves].flat();
     const command = tasks === undefined ? commandOf(name) : ["--list", `${name}.list`];
     const job: Job = {
       ...order,
@@ -112,19 +153,22 @@ export class Work {
       ...(nodes === undefined ? [] : ["--nodes", nodes]),
       ...(cores === undefined ? [] : ["--cores", `${cores}`]),
       ...(memoryMiB === undefined ? [] : ["--memory", `${memoryMiB}M`]),
-      ...(ending === "timeout" ? ["--timeout", "1s"] : []),
+      ...(timeoutSeconds === undefined ? [] : ["--timeout", `${timeoutSeconds}s`]),
       ...command,
     ];
     this.#log(`${user.name}@${home}: ${argv.join(" ")}`);
     this.jobs.push(job);
+    const padding = isLarge ? ["env", `PADDING=${"x".repeat(largePacketBytes)}`] : [];
     const ended = this.#site
-      .run(home, user, argv, isDetached ? undefined : 0)
+      .run(home, user, [...padding, ...argv], isDetached ? undefined : 0)
       .then(({ exitCode, signal, stdout, stderr }) => {
         const status = exitCode ?? 128 + constants.signals[signal];
         return (job.client = { status, stdout, stderr, atMs: Date.now() });
       });
-    if (isDetached) assert.equal((await ended).status, 0, `${name} was refused: ${job.client.stderr}`);
-    return job;
+    if (!isDetached || (await ended).status === 0) return job;
+    this.#log(`${name} is refused: ${job.client.stderr}`);
+    this.refused.push(...this.jobs.splice(this.jobs.indexOf(job), 1));
+    return undefined;
   }
 
   /** Returns the commands that run now according to the kernel, the oldest submission first. */
@@ -154,6 +198,20 @@ export class Work {
     part.usage = orUndefined(() => usageOf(pid));
     part.openedAtMs = Date.now();
     writeSync(part.gate, "\n".repeat(100));
+  }
+
+  /** Returns the jobs whose helpers run now. */
+  helpers(): Job[] {
+    const processes = this.#site.machines.flatMap((machine) => machine.processes());
+    return this.jobs.filter(({ name }) =>
+      processes.some(({ argv }) => argv[1] === "./helper" && argv[2] === name),
+    );
+  }
+
+  /** Lets a job's helper write its result and end. */
+  releaseHelper({ name, parts }: Job): void {
+    this.#log(`the helper of ${name} may end`);
+    writeFileSync(fileOf(parts[0], "released"), "");
   }
 
   close(): void {
