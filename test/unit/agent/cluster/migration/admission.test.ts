@@ -10,11 +10,11 @@ import { testMember } from "../../../../support/cluster/peer-pair.ts";
 const cpu = (flags: string) =>
   parseCpuFeatures("x64", `processor\t: 0\nflags\t\t: fpu ${flags}\nbugs\t\t: spectre_v1\n`);
 
-/** Offers a job to a node with one busy core and 1,000 MiB to give. Returns its reply, and how many slots it then holds. */
+/** Offers a job to a node with one busy core and 1,000 MiB to give. Returns its reply, how many slots it then holds, and its code. */
 async function offer(
   fields: Partial<Offer>,
   own: Partial<CpuFeatures> = {},
-): Promise<[reply: string, slots: number]> {
+): Promise<[reply: string, slots: number, ...code: string[]]> {
   const estimate = {
     runnable: 1,
     cores: 1,
@@ -53,11 +53,14 @@ async function offer(
   };
   const [source, target] = loopback(testMember(1));
   void new IncomingMove(context as Context, { ...usual, ...fields } as Offer, target, testMember(1));
+  const code: string[] = [];
   const reply = await new Promise<string>((resolve) => {
-    source.onMessage = (type, bytes) =>
-      resolve(type === moveMessage.accepted ? "accepted" : decodeUtf8(bytes));
+    source.onMessage = (type, bytes) => {
+      if (type === moveMessage.declineCode) code.push(decodeUtf8(bytes));
+      else resolve(type === moveMessage.accepted ? "accepted" : decodeUtf8(bytes));
+    };
   });
-  return [reply, slots];
+  return [reply, slots, ...code];
 }
 
 test("a target accepts a job whose CPU features it has, whatever the kernel's own flags are", async () => {
@@ -65,16 +68,21 @@ test("a target accepts a job whose CPU features it has, whatever the kernel's ow
 });
 
 test("a target declines a job for a missing CPU feature, too little memory or its load, and holds no slot", async () => {
-  assert.deepEqual(await offer({ cpu: cpu("avx2 avx512f sha_ni") }), ["its CPU lacks avx512f, sha_ni", 0]);
+  assert.deepEqual(await offer({ cpu: cpu("avx2 avx512f sha_ni") }), [
+    "its CPU lacks avx512f, sha_ni",
+    0,
+    "cpu",
+  ]);
   assert.deepEqual(await offer({ cpu: parseCpuFeatures("arm64", "Features\t: fp asimd\n") }), [
     "its architecture is x64, not arm64",
     0,
+    "cpu",
   ]);
   assert.deepEqual(await offer({ needs: { cores: 1, memoryMiB: 501 } }), [
     "it has too little memory: the move needs 1002 MiB, and 1000 MiB are free",
     0,
   ]);
-  assert.deepEqual(await offer({ maxCost: 2 }), ["it is not clearly less loaded", 0]);
+  assert.deepEqual(await offer({ maxCost: 2 }), ["it is not clearly less loaded", 0, "not-better"]);
 });
 
 test("a target needs the job's memory, 128 MiB for each process, and space for the temporary files", async () => {
@@ -95,10 +103,12 @@ test("a target declines a job unless both XSAVE sizes are equal, as CRIU require
   assert.deepEqual(await offer(broadwell, xsave(2696)), [
     "its CPU has an XSAVE size of 2696 bytes, not 832",
     0,
+    "cpu",
   ]);
   assert.deepEqual(await offer(broadwell, xsave(832, 896)), [
     "its CPU has a maximum XSAVE size of 896 bytes, not 832",
     0,
+    "cpu",
   ]);
 });
 
