@@ -67,6 +67,7 @@ function placementOf(table: LoadTable, members: readonly PlacementMember[], cloc
     offer: () => undefined,
     decline: () => undefined,
     knowsUser: () => true,
+    canAdopt: () => true,
     nowMs: clock,
     chance: Math.random,
     sleep: () => Promise.resolve(),

@@ -170,6 +170,7 @@ export class JobCluster {
       offer: (member, queue) => this.#placements.get(member)?.offered(queue, own),
       decline: (member, queue) => this.#placements.get(member)?.declined(queue, own),
       knowsUser: () => true,
+      canAdopt: () => true,
       nowMs: () => this.cluster.nowOf(own),
       chance: this.chance,
       sleep: (ms) => {

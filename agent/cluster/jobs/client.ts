@@ -136,7 +136,17 @@ export function placementRequest(
 ): PlacementRequest & Pick<RunRequest, "ties" | "locales"> {
   const { cores, reservesCores, memoryMiB, isNested, best, architecture, ties, locales, ticket } = request;
   const needs = { cores, reservesCores, memoryMiB, architecture, ties, locales, nodes: names ?? undefined };
-  return { ...needs, best, isNested, ticket, uid, home: homeRule(request), wait: waitRule(request) };
+  const isDetached = request.detach && request.task !== true;
+  return {
+    ...needs,
+    best,
+    isNested,
+    isDetached,
+    ticket,
+    uid,
+    home: homeRule(request),
+    wait: waitRule(request),
+  };
 }
 
 function waitRule({ now, why }: RunRequest): PlacementRequest["wait"] {

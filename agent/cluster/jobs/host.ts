@@ -140,7 +140,8 @@ export class JobHost {
     const key = keyOfTicket(job.facts?.ticket);
     const hasArrived = key !== undefined && ledger.arrivals.has(key);
     const place = claim(reservation, from.id);
-    if (place === undefined || hasArrived) {
+    // The file system may have filled up since the reservation. The next request for one then gets the reason.
+    if (place === undefined || hasArrived || (key !== undefined && !ledger.canAdopt())) {
       place?.end();
       channel.destroy(hasArrived ? arrivedBefore : noPlaceCode);
       return undefined;

@@ -112,6 +112,7 @@ export class ClusterMember {
       offer: (member, queue) => asks.offer(member, queue),
       decline: (member, queue) => asks.decline(member, queue),
       knowsUser: (uid) => isClusterUser(uid, members.current),
+      canAdopt: () => ledger.canAdopt(),
       nowMs: bootClockMs,
       chance: Math.random,
       sleep: (ms, signal) => sleep(ms, undefined, { signal }),

@@ -192,6 +192,7 @@ export class IncomingMove {
     const reserved = {
       ...(job.reservesCores === true && { reservedCores: job.cores }),
       reservesMemory: job.memoryMiB > 0,
+      isDetached: job.detached,
     };
     const ask = { uid, cores: Math.max(needs.cores, job.cores), memoryMiB: job.memoryMiB, ...reserved };
     const reply = context.reserve({ ...ask, memoryMiB: Math.max(ask.memoryMiB, needs.memoryMiB) }, from.id);

@@ -116,9 +116,10 @@ export class Submissions {
       const { ledger } = this.#context.detached;
       const place = refusal === undefined ? this.#context.claim(reservation, from.id) : undefined;
       const key = keyOfTicket(handover?.ticket);
-      if (key !== undefined && ledger.arrivals.has(key)) {
+      const hasArrived = key !== undefined && ledger.arrivals.has(key);
+      if (hasArrived || (key !== undefined && !ledger.canAdopt())) {
         place?.end();
-        channel.destroy(arrivedBefore);
+        channel.destroy(hasArrived ? arrivedBefore : noPlaceCode);
       } else if (place !== undefined) {
         if (key !== undefined) ledger.arrivals.admit(key);
         const description = { ...job, owner: withAllowedGroups(job.owner) };

@@ -17,12 +17,12 @@ import type { Reply, JobAsk } from "./reserve.ts";
  *     6 TURN     queue u32 · waited ms f64: the job in the next ASK waits if it is refused (waitlist.ts).
  *     7 OFFER    queue u32: the node has a slot for that queue. The requester replies with an ASK or a DECLINE.
  *     8 DECLINE  queue u32
- *     9 CLAIMS   reserved cores u32 · script u32 · flags u8 (1: reserves memory, 2: has a script, 4: holds the node, 8: urgent),
- *                for the job in the next ASK.
+ *     9 CLAIMS   reserved cores u32 · script u32 · flags u8 (1: reserves memory, 2: has a script, 4: holds the node, 8: urgent,
+ *                16: detached), for the job in the next ASK.
  */
 const refusals: readonly PlacementRefusal[] = [
   ...(["unheard", "silent", "dead", "left", "blocked", "draining", "leaving"] as const),
-  ...(["full", "memory", "swapping", "user", "architecture", "small", "cores", "held"] as const),
+  ...(["full", "memory", "swapping", "user", "architecture", "small", "cores", "held", "unsaved"] as const),
 ];
 
 const askBytes = 16;
@@ -31,7 +31,10 @@ const numberBytes = 4;
 const turnBytes = 12;
 const claimsBytes = 9;
 
-export type Claims = Pick<JobAsk, "reservedCores" | "reservesMemory" | "script" | "holds" | "isUrgent">;
+export type Claims = Pick<
+  JobAsk,
+  "reservedCores" | "reservesMemory" | "script" | "holds" | "isUrgent" | "isDetached"
+>;
 
 export function encodeAsk(number: number, ask: JobAsk): Uint8Array {
   const view = new DataView(new ArrayBuffer(askBytes));
@@ -128,8 +131,9 @@ export function encodeClaims({
   script,
   holds,
   isUrgent,
+  isDetached,
 }: Claims): Uint8Array | undefined {
-  const flags = [reservesMemory, script !== undefined, holds, isUrgent].reduce(
+  const flags = [reservesMemory, script !== undefined, holds, isUrgent, isDetached].reduce(
     (bits, isSet, bit) => (isSet === true ? bits | (1 << bit) : bits),
     0,
   );
@@ -152,6 +156,7 @@ export function decodeClaims(bytes: Uint8Array): Claims {
     ...((flags & 2) !== 0 && { script: view.getUint32(4, true) }),
     ...((flags & 4) !== 0 && { holds: true }),
     ...((flags & 8) !== 0 && { isUrgent: true }),
+    ...((flags & 16) !== 0 && { isDetached: true }),
   };
 }
 

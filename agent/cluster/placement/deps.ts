@@ -33,6 +33,8 @@ export type PlacementDeps = {
   /** Notifies a member that a queue does not take the slot that the member has offered. */
   decline: (member: number, queue: number) => void;
   knowsUser: (uid: number) => boolean;
+  /** Returns whether this node can save the record of a detached job. */
+  canAdopt: () => boolean;
   nowMs: () => number;
   /** Returns a random number from 0 to 1. */
   chance: () => number;
@@ -42,7 +44,7 @@ export type PlacementDeps = {
 
 /** The result of a placement. `why` builds the table for `mexec --why` on demand. `ahead` is set if a job with
  * `wait` would otherwise wait, and counts the jobs in its queue. `reason` says why no node has taken a job from the head.
- * `isAway`: a permitted node is down, drained or blocked. */
+ * `isAway`: a permitted node is out of service, as when it is down or drained. */
 export type Placed =
   | { kind: "home"; job: RunningJob; reason?: string; why: Explanation }
   | { kind: "node"; member: number; name: string; reservation: number; end: () => void; why: Explanation }

@@ -29,7 +29,7 @@ type Hooks = {
 
 /** Returns the reservation request for a job on the given node. */
 export function askOf(request: PlacementRequest, node: number): JobAsk {
-  const { uid, architecture = "any", exceeds, turn, isUrgent, holdsOn } = request;
+  const { uid, architecture = "any", exceeds, turn, isUrgent, isDetached, holdsOn } = request;
   return {
     ...needsOf(request),
     uid,
@@ -37,6 +37,7 @@ export function askOf(request: PlacementRequest, node: number): JobAsk {
     ...(exceeds && { exceeds }),
     ...(turn && { turn }),
     ...(isUrgent && { isUrgent }),
+    ...(isDetached && { isDetached }),
     ...(holdsOn?.has(node) === true && { holds: true }),
   };
 }

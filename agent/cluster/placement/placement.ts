@@ -212,9 +212,10 @@ export class Placement {
   }
 
   #waitingJob(request: PlacementRequest, signal: AbortSignal): WaitingJob {
-    const { uid, architecture, nodes, ticket, isNested = false } = request;
+    const { uid, architecture, nodes, ticket, isNested = false, isDetached = false } = request;
     const { nowMs } = this.#deps;
-    const key = `${uid} ${architecture} ${nodes?.join() ?? "*"} ${isNested} ${sizeClassOf(needsOf(request))}`;
+    // A node can refuse only the detached jobs, which must not block the others.
+    const key = `${uid} ${architecture} ${nodes?.join() ?? "*"} ${isNested} ${isDetached} ${sizeClassOf(needsOf(request))}`;
     const queue = queueNumber(key);
     const submittedAtMs = ticket === undefined ? nowMs() : (ticket.submittedAtMs ??= nowMs());
     // An attempt can take seconds, so each request reads the clock.
@@ -391,10 +392,10 @@ export class Placement {
   }
 
   #host(): Host | undefined {
-    const { own, knowsUser, nowMs } = this.#deps;
+    const { own, knowsUser, canAdopt, nowMs } = this.#deps;
     const [load, member] = [this.#deps.load(own, nowMs()), this.#deps.member(own)];
     if (load === undefined || member === undefined) return undefined;
-    return { ...member, load, leaving: this.#leaving, knowsUser };
+    return { ...member, load, leaving: this.#leaving, knowsUser, canAdopt };
   }
 
   /**

@@ -12,6 +12,8 @@ export type PlacementRequest = {
   guess?: { memoryMiB: number; script: number };
   /** True if the job was started by a running job, which may own the very cores that it would wait for. */
   isNested?: boolean | undefined;
+  /** True if the job's node must keep its record. */
+  isDetached?: boolean | undefined;
   /** The names of the permitted nodes. If absent, all nodes are permitted. */
   nodes?: readonly string[] | undefined;
   /** The processor architecture that the job requires. The default is that of the home node. */
@@ -126,6 +128,7 @@ export type PlacementRefusal =
   | "small"
   | "cores"
   | "held"
+  | "unsaved"
   | "head";
 
 /** The text of each refusal, which follows the node's name in messages. */
@@ -145,6 +148,7 @@ export const refusalText: Readonly<Record<PlacementRefusal, string>> = {
   small: "has too few cores",
   cores: "does not have enough unreserved cores",
   held: "keeps its free cores or memory for an older job",
+  unsaved: "cannot save the records of detached jobs, as when its /run is full",
   head: "is the head, which runs only the jobs that no node can run",
 };
 
@@ -157,6 +161,7 @@ export const absences: ReadonlySet<PlacementRefusal> = new Set([
   "blocked",
   "draining",
   "leaving",
+  "unsaved",
 ]);
 
 /** The refusals that are temporary. A job that gets one of them may wait and try again. */
@@ -168,4 +173,5 @@ export const passingRefusals: ReadonlySet<PlacementRefusal> = new Set([
   "swapping",
   "cores",
   "held",
+  "unsaved",
 ]);

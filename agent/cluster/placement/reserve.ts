@@ -40,6 +40,8 @@ export type JobAsk = JobNeeds & {
   holds?: boolean;
   /** The job waits neither for reserved cores nor for what is kept for older jobs. */
   isUrgent?: boolean;
+  /** The node must keep the job's record. */
+  isDetached?: boolean;
 };
 
 /**
@@ -65,6 +67,8 @@ export type Host = {
   rootJobs: boolean;
   /** Returns whether the cluster's user policy accepts this user. */
   knowsUser: (uid: number) => boolean;
+  /** Returns whether the record of a detached job can be saved. */
+  canAdopt: () => boolean;
 };
 
 /** A job that is running on this node. It is safe to call `end` more than once. */
@@ -303,7 +307,8 @@ function ruleRefusal(ask: JobAsk, host: Host): PlacementRefusal | undefined {
   if (host.leaving) return "leaving";
   if (host.drained) return "draining";
   if (!host.guests) return "blocked";
-  return !host.knowsUser(ask.uid) || (ask.uid === 0 && !host.rootJobs) ? "user" : undefined;
+  if (!host.knowsUser(ask.uid) || (ask.uid === 0 && !host.rootJobs)) return "user";
+  return ask.isDetached === true && !host.canAdopt() ? "unsaved" : undefined;
 }
 
 function committed(job: JobNeeds & { turn?: Turn }, from: number, nowMs: number): Committed {

@@ -38,6 +38,10 @@ export class Arrivals {
     return this.#nowMs() - this.#sinceMs;
   }
 
+  get startingCount(): number {
+    return this.#starting.size;
+  }
+
   has(key: string): boolean {
     return this.#times.has(key);
   }
@@ -76,7 +80,7 @@ export class Arrivals {
       else replaceFile(this.#path, linesOf([header, ...this.#times]));
       this.#isSaved = true;
     } catch {
-      // Jobs still start while the file system is full. Without the file, the next agent vouches only for its own time.
+      // The ledger has its own space for the job. Without this file, the next agent vouches only for its own time.
       orUndefined(() => rmSync(this.#path));
       this.#isSaved = false;
     }

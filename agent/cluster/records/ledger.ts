@@ -40,6 +40,9 @@ const saveMs = 1000;
 /** The most records that stay after their job has ended or left: those that the head or `mps --wait` still needs, and the others. */
 const retained = { unsent: 5000, sent: 500 };
 
+/** The space that a node secures before it takes a detached job: for each one that is starting, and for all other changes meanwhile. */
+const reservedBytes = { job: 8 << 10, others: 32 << 10 };
+
 /**
  * Holds the records of the jobs that this machine is responsible for, and of those that have ended here recently. Its methods never
  * throw, and ignore a job that is unknown, has ended or was handed over. A change of a detached job is saved before they return,
@@ -136,6 +139,14 @@ export class JobLedger {
   ticket(id: string): JobReport | undefined {
     const job = this.#held(id)?.job;
     return job && shiftTimes(job, -this.#deps.nowMs());
+  }
+
+  /** Returns true if the record of another detached job can be saved. A restarted agent would kill a job that it finds no record of. */
+  canAdopt(): boolean {
+    const bytes = reservedBytes.others + reservedBytes.job * (this.arrivals.startingCount + 1);
+    const isReserved = this.#file.reserve(bytes, this.#entries);
+    if (this.failure !== undefined) this.#scheduleSave();
+    return isReserved;
   }
 
   /** Makes this machine responsible for a job that starts or continues here. Returns its ID, or undefined if the ticket is invalid. */

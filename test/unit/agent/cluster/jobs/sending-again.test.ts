@@ -22,8 +22,8 @@ const caller = { pid: process.pid, uid: 1000, gid: 1000, groups: [] };
 const allMembers = () => members;
 
 function scene() {
-  const files = { home: join(ledgerFile(), "records"), node: ledgerFile() };
-  mkdirSync(dirname(files.home));
+  const files = { home: join(ledgerFile(), "records"), node: join(ledgerFile(), "records") };
+  for (const file of Object.values(files)) mkdirSync(dirname(file));
   const { first, second } = peerPair(members[0], members[1]);
   const reserved = new Set<number>();
   const claim = (number: number) =>
@@ -179,6 +179,23 @@ test("a detached job that cannot be saved is refused", () => {
   home.submit();
   assert.deepEqual([site.frames, home.record().outcome], [[frame.error], "not-started"]);
   assert.match(home.record().reason, /cannot save the job records/);
+});
+
+test("a node does not start a job that it cannot save, even with a reservation", async () => {
+  const site = scene();
+  const home = site.startHome();
+  rmSync(dirname(site.files.node), { recursive: true });
+  let placements = 0;
+  site.placement = async (waits) => {
+    waits("waiting", false);
+    if ((placements += 1) !== 2) return;
+    assert.equal(site.runs, 0);
+    mkdirSync(dirname(site.files.node));
+    site.startNode();
+  };
+  home.submit();
+  await handedOver(home);
+  assert.deepEqual([site.runs, placements], [1, 2]);
 });
 
 test("an accepted job is not sent while it cannot be saved", async () => {

@@ -19,6 +19,8 @@ export class Rack {
   /** The members whose load is unknown. */
   readonly unheard = new Set<number>();
   readonly unreachable = new Set<number>();
+  /** The members that cannot save the records of jobs. */
+  readonly unsaved = new Set<number>();
   readonly clockOffsetsMs = new Map<number, number>();
   readonly #sleepers: (() => void)[] = [];
   nowMs = 1000;
@@ -86,6 +88,7 @@ export class Rack {
       },
       decline: (member, queue) => queueMicrotask(() => this.node(member).declined(queue, own)),
       knowsUser: (uid) => uid < 2000,
+      canAdopt: () => !this.unsaved.has(own),
       // Each machine has its own clock.
       nowMs: () => this.nowMs + (this.clockOffsetsMs.get(own) ?? 0),
       chance: () => 0.5,

@@ -131,3 +131,21 @@ test("cancelling a placed job releases its unclaimed reservation", async () => {
   placed.end();
   assert.equal(rack.node(2).jobsReport().guests, 0);
 });
+
+test("detached jobs pass over a node that cannot save their records, or wait for it without blocking attached ones", async () => {
+  const { rack, started, submit } = scene(3);
+  rack.unsaved.add(2);
+  await submit(2, { nodes: ["n2", "n3"], isDetached: true });
+  await submit(5, { nodes: ["n2"], isDetached: true });
+  await submit(1, { nodes: ["n2"] });
+  assert.deepEqual(started.map(({ number, node }) => `${number} ${node}`).sort(), ["1 n3", "2 n3", "8 n2"]);
+  rack.asked.length = 0;
+  await rack.wake();
+  assert.deepEqual(rack.asked, [2]);
+  rack.unsaved.clear();
+  await rack.wake();
+  assert.deepEqual(
+    started.slice(3).map(({ number }) => number),
+    [3, 4, 5, 6, 7],
+  );
+});
