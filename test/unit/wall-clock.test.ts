@@ -92,9 +92,11 @@ test("only the listed files calculate with the wall clock; a duration needs mono
   );
 });
 
-test("C programs never read the wall clock", () => {
+test("C programs read the wall clock only to compare it with a file's time", () => {
   const pattern = /CLOCK_REALTIME|\bgettimeofday\(|\btime\((?:NULL|0|&)|_timed(?:wait|lock)\(/;
-  assert.deepEqual(filesWith(pattern, "{agent,images,templates}/**/*.{c,h}"), []);
+  assert.deepEqual(filesWith(pattern, "{agent,images,templates}/**/*.{c,h}"), [
+    "agent/native/client/agent-absence.c",
+  ]);
 });
 
 test("scripts on nodes read the wall clock only to set it; a duration needs /proc/uptime", () => {
