@@ -123,7 +123,8 @@ export async function createSite(t: TestContext, firstCommand?: string) {
       const pid = () => readRecord(join(directory, "state/native/agent.json"))?.process?.pid;
       const old = pid();
       process.kill(old, "SIGKILL");
-      await until("the head's next agent", () => (pid() ?? old) !== old);
+      // After an upgrade, the head must first compile the native programs.
+      await until("the head's next agent", () => (pid() ?? old) !== old, 240);
     },
     /** Replaces the head with that of this checkout. */
     async upgradeHead(): Promise<void> {
