@@ -68,10 +68,31 @@ it("a job waits for a busy node, unless that cannot run it", timeLimit(120), asy
   for (const option of ["", "--now"])
     assert.equal((await bash(`mexec ${option} cat ${cluster.place}/differs`)).stdout, "head");
   assert.match((await bash(`mexec --why cat ${cluster.place}/differs`)).stdout, /must run on the home node/);
-  assert.match((await bash(`mexec -n all cat ${cluster.place}/differs`)).stderr, /is not the same on n002/);
+  assert.match((await bash(`mexec --why -n all cat ${cluster.place}/differs`)).stdout, /the job would wait/);
   await bash("touch freed");
   assert.deepEqual(await nodesOf(ids), ["n002", "n002"]);
 });
+
+it(
+  "a detached job that waits for a node does not go to the head while that is away",
+  timeLimit(120),
+  async () => {
+    const gate = "until [ -e returned ]; do sleep 0.05; done";
+    const { stdout: ids } = await bash(
+      `mexec -d sh -c '${gate}'; mexec -d true; mexec -d --cores 1 true; mexec -d --migratable true`,
+    );
+    cluster.change(2, { drained: true });
+    await until("the waiting jobs know of the drain", async () => {
+      const listed = JSON.parse((await bash("mps --json")).stdout);
+      assert.equal(listed.length, 4, "the jobs must still wait");
+      return listed.filter(({ waitReason }) => /drained/.test(waitReason)).length === 3;
+    });
+    assert.match((await bash("mexec -v true")).stderr, /running locally/);
+    cluster.change(2, { drained: false });
+    await bash("touch returned");
+    assert.deepEqual(await nodesOf(ids), ["n002", "n002", "n002", "n002"]);
+  },
+);
 
 it(
   "jobs wait for an agent that restarts, and --detach is refused if it stays away",

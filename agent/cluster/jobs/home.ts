@@ -5,6 +5,7 @@ import { frame, FrameError, twoTexts } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { answer, type LocalRequest, refuse } from "../local/server.ts";
 import type { Peers } from "../peers/channel.ts";
+import { outlastsAbsence } from "../placement/request.ts";
 import {
   abortOnClose,
   awaitNodes,
@@ -214,7 +215,12 @@ export class JobHome {
       }
       // Without --memory or --cores, only a guess of the job's size can have excluded the home node.
       const fallsBack = request.recipe || (mayStay && !declaresSize(request));
-      if (place.kind === "nowhere" && place.ahead === undefined && fallsBack) {
+      if (
+        place.kind === "nowhere" &&
+        place.ahead === undefined &&
+        fallsBack &&
+        !outlastsAbsence(wanted, place)
+      ) {
         if (request.recipe) return this.#goHome(connection, job.submitted, place, place.message);
         return await this.#stay(client, request, job.submitted, place.message);
       }

@@ -18,6 +18,7 @@ import type { JobListener, JobPort } from "../jobs/job-port.ts";
 import { factsOf, type JobWords, type StartedPlace } from "../jobs/sending.ts";
 import { encodeMigratableSpawn, frame, twoTexts } from "../local/frames.ts";
 import type { Channel } from "../peers/channel.ts";
+import { outlastsAbsence } from "../placement/request.ts";
 import { keyOfTicket } from "../records/ledger.ts";
 import type { Context } from "./context.ts";
 import { criuMissing } from "./criu.ts";
@@ -86,7 +87,13 @@ export class Submissions {
     for (let tried = 1; ; tried += 1) {
       const place = await this.#place(client, request, { names, required }, job);
       if (place === undefined) return;
-      if (place.kind === "nowhere" && place.ahead === undefined && mayStay && names?.[0] !== name) {
+      const fallsBack = mayStay && names?.[0] !== name;
+      if (
+        place.kind === "nowhere" &&
+        place.ahead === undefined &&
+        fallsBack &&
+        !outlastsAbsence(request, place)
+      ) {
         names = [name];
         continue;
       }

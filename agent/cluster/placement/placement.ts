@@ -14,6 +14,7 @@ import {
   type JobNeeds,
   mostOfNode,
   needsOf,
+  outlastsAbsence,
   passingRefusals,
   type PlacementRefusal,
   type PlacementRequest,
@@ -97,6 +98,9 @@ export class Placement {
     const ahead = this.#waiting.ahead(job);
     const result = ahead === undefined || this.#isTooLarge(request) ? await job.attempt() : ahead;
     if (result.kind !== "blocked") return result;
+    // A short outage of the network must not send a whole queue to the head.
+    if (job.ticket !== undefined && result.leavesHead && request.isDetached === true)
+      job.ticket.awaitsNodes = true;
     if (job.ticket !== undefined) job.ticket.blocked = () => this.#waiting.ahead(job);
     options.waits?.(`waiting: ${result.message}`, result.isGuess);
     return await this.#waiting.wait(job, result);
@@ -233,10 +237,15 @@ export class Placement {
           : this.#queued.attempt({ ...request, turn, isUrgent: isNested }, offers));
       if (placed.kind !== "nowhere" || passes === undefined) return placed;
       const isGuess = choice.needs.script !== undefined && lacksGuessedMemory(choice, answers);
-      const isBusy = refusalsOf(choice, answers).some(
-        ({ refusal }) => passingRefusals.has(refusal) && !absences.has(refusal),
-      );
-      return { kind: "blocked", message: placed.message, isGuess, isAway: placed.isAway === true && !isBusy };
+      const refusals = refusalsOf(choice, answers).map(({ refusal }) => refusal);
+      const isBusy = refusals.some((refusal) => passingRefusals.has(refusal) && !absences.has(refusal));
+      return {
+        kind: "blocked",
+        message: placed.message,
+        isGuess,
+        isAway: placed.isAway === true && !isBusy,
+        leavesHead: isBusy && refusals.includes("head"),
+      };
     };
     this.#lastOrder += 1;
     const order = ticket === undefined ? this.#lastOrder : (ticket.order ??= this.#lastOrder);
@@ -296,7 +305,8 @@ export class Placement {
     if (leavesHome === undefined) return await this.#attemptOnce(request, narrowed);
     const elsewhere = await this.#attemptOnce({ ...request, leavesHome }, narrowed);
     const { placed, choice, answers, passes } = elsewhere;
-    if (placed.kind !== "nowhere" || passes !== undefined) return elsewhere;
+    if (placed.kind !== "nowhere" || passes !== undefined || outlastsAbsence(request, placed))
+      return elsewhere;
     const isListening = this.#deps.nowMs() - this.#startedAtMs < listeningMs;
     if (isListening && choice.excluded.some(({ refusal }) => refusal === "unheard"))
       return { ...elsewhere, passes: "refusals" };

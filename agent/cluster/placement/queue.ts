@@ -1,8 +1,17 @@
 import type { Placed, PlacementDeps } from "./deps.ts";
 import type { Ticket } from "./request.ts";
 
-/** The result of an attempt that found no node for now. `isGuess`: an estimate of the job's memory is a cause. `isAway`: no node is merely busy. */
-export type Blocked = { kind: "blocked"; message: string; isGuess: boolean; isAway: boolean };
+/**
+ * The result of an attempt that found no node for now. `isGuess`: an estimate of the job's memory is a cause. `isAway`: no node is merely busy.
+ * `leavesHead`: the job comes from the head, and waits for a node that is busy.
+ */
+export type Blocked = {
+  kind: "blocked";
+  message: string;
+  isGuess: boolean;
+  isAway: boolean;
+  leavesHead: boolean;
+};
 
 export type WaitingJob = {
   /**

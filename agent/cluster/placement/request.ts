@@ -52,6 +52,14 @@ export type Turn = { queue: number; waitedMs: number };
  */
 export type Excess = "default" | "any";
 
+/** Returns true if a job that has found no place must wait for its nodes, although the head could run it. */
+export function outlastsAbsence(
+  { ticket }: Pick<PlacementRequest, "ticket">,
+  { isAway }: { isAway?: boolean },
+): boolean {
+  return ticket?.awaitsNodes === true && isAway === true;
+}
+
 /** The state of a job that is kept if the job has to be placed more than once. */
 export type Ticket = {
   /**
@@ -63,6 +71,8 @@ export type Ticket = {
   submittedAtMs?: number;
   /** Returns why the job's queue does not move at present. Placement sets it when the job begins to wait. */
   blocked?: () => { message: string; isAway: boolean } | undefined;
+  /** Placement sets this once a detached job from the head has waited for a busy node. The job then also waits while the nodes are away. */
+  awaitsNodes?: boolean;
   /**
    * True if a running job depends on this job, for example through a pipe. The running job may be unable to finish
    * until this job starts.
