@@ -104,6 +104,7 @@ const subjects = {
       "agent/interface.ts",
       ...below("test/support", "jobs-campaign", "make-campaign"),
       "server/workload",
+      "templates/holder",
     ],
   },
   migration: {

@@ -57,8 +57,8 @@ export class JobCluster {
       drained: false,
       rootJobs: false,
     }));
-    this.#placements = new Map(ids.map((id) => [id, this.#placement(id)]));
     this.cluster.start();
+    this.#placements = new Map(ids.map((id) => [id, this.#placement(id)]));
     this.cluster.runFor(warmUpMs(nodes));
   }
 
