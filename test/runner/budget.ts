@@ -6,6 +6,13 @@ import { nowMs, type Outcome } from "./schedule.ts";
 /** The wall time that CI gives to long tests. */
 export const budgetMinutes = 8;
 
+/** A slow machine has less left of CI's time, and its budget shrinks. */
+const ciMinutes = 60;
+
+export function budgetMsAfter(spentMs: number): number {
+  return Math.round(Math.max(0, Math.min(budgetMinutes * 60_000, ciMinutes * 60_000 - spentMs)));
+}
+
 /** The plan assumes the same cores everywhere, so that every machine makes the same choice. */
 const plannedCores = 2;
 

@@ -91,7 +91,7 @@ async function main(): Promise<number> {
   setMaxListeners(0, signal);
   for (const name of ["SIGINT", "SIGTERM"]) process.once(name, () => interruption.abort());
   const machine = all.some((job) => needsRoot(job)) ? describeMachine() : undefined;
-  const outcomes = await runAll(remaining, budgeted, options, record, signal);
+  const outcomes = await runAll(remaining, { budgeted, earlier }, options, record, signal);
   if (signal.aborted) {
     const advice = canContinue || outdated ? "; run it again without --restart to continue" : "";
     console.error(`test: interrupted${advice}`);

@@ -15,7 +15,7 @@ function total(outcomes: readonly Outcome[]): Counts {
 }
 
 /** Returns how long at least one of the jobs was running, so that the pauses of a continued run do not count. */
-function runningMs(outcomes: readonly Outcome[]): number {
+export function runningMs(outcomes: readonly Outcome[]): number {
   let [sumMs, untilMs] = [0, -Infinity];
   for (const { startMs, endMs } of outcomes.toSorted((left, right) => left.startMs - right.startMs)) {
     sumMs += Math.max(0, endMs - Math.max(startMs, untilMs));

@@ -1,7 +1,7 @@
 import { availableParallelism } from "node:os";
 import { cachedCompilerEnv } from "../support/jobs/cached-compiler.ts";
 import { acceleratorFor } from "./accelerator.ts";
-import { budgetMinutes, withinBudget } from "./budget.ts";
+import { budgetMsAfter, withinBudget } from "./budget.ts";
 import { execute } from "./execute.ts";
 import { untilIdle } from "./idle.ts";
 import { inputDigest, readSources, type Sources } from "./inputs.ts";
@@ -10,7 +10,7 @@ import { passOf, recordsPasses } from "./long-tests.ts";
 import type { Options } from "./options.ts";
 import type { Job } from "./plan.ts";
 import type { PassRecord } from "./record.ts";
-import { causeOf, outcomeText } from "./report.ts";
+import { causeOf, outcomeText, runningMs } from "./report.ts";
 import { type Outcome, runJobs, type Scheduling } from "./schedule.ts";
 import { givesSecondTries, withSecondTries } from "./second-try.ts";
 
@@ -59,10 +59,10 @@ async function runAndRecord(
   return outcome;
 }
 
-/** Runs the jobs, and then the budgeted ones, unless the run has already failed. */
+/** Runs the jobs, and then the budgeted ones, unless the run has already failed. `earlier` has the outcomes of the run that this one continues. */
 export async function runAll(
   jobs: readonly Job[],
-  budgeted: readonly Job[],
+  { budgeted, earlier }: { budgeted: readonly Job[]; earlier: readonly Outcome[] },
   options: Options,
   record: PassRecord | undefined,
   signal: AbortSignal,
@@ -94,9 +94,8 @@ export async function runAll(
     ...(jobs.some(({ long }) => long === true) ? { untilIdle } : {}),
   });
   if (budgeted.length === 0 || signal.aborted || hasFailure(outcomes)) return outcomes;
-  console.log(`Long tests within ${budgetMinutes} minutes:`);
-  const run = withinBudget(budgetMinutes * 60_000, (job, end) =>
-    runAndRecord(job, record, AbortSignal.any([signal, end])),
-  );
+  const budgetMs = budgetMsAfter(runningMs([...earlier, ...outcomes]));
+  console.log(`Long tests within ${Math.round(budgetMs / 60_000)} minutes:`);
+  const run = withinBudget(budgetMs, (job, end) => runAndRecord(job, record, AbortSignal.any([signal, end])));
   return [...outcomes, ...(await runGroup(budgeted, { run }))];
 }

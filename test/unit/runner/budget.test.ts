@@ -4,7 +4,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { agendaOf } from "../../runner/agenda.ts";
-import { chooseForBudget, longTestNotes, withinBudget } from "../../runner/budget.ts";
+import { budgetMsAfter, chooseForBudget, longTestNotes, withinBudget } from "../../runner/budget.ts";
 import { execute } from "../../runner/execute.ts";
 import { parseOptions } from "../../runner/options.ts";
 import { outcomeText } from "../../runner/report.ts";
@@ -124,4 +124,11 @@ test("the summary counts the tests that CI leaves out, and names the command tha
     "  The last passes of those that are out of date add up to 11 min",
     "  To run those that are out of date: sudo scripts/test --outdated",
   ]);
+});
+
+test("the budget ends with CI's hour", () => {
+  assert.deepEqual(
+    [40, 55, 70].map((minutes) => budgetMsAfter(minutes * 60_000) / 60_000),
+    [8, 5, 0],
+  );
 });
