@@ -1,5 +1,6 @@
 import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { orUndefined } from "../../../common/errors.ts";
 import { peerPort } from "../../../common/membership.ts";
@@ -73,6 +74,8 @@ export class Machine {
     rmSync(directory, { recursive: true, force: true });
     mkdirSync(join(directory, "root"), { recursive: true });
     await this.#loadOverlay();
+    // The head checks every 2 s whether the node of a job boots. It would miss a boot that is faster than any real one.
+    await sleep(2500);
     const network = `--net=/run/netns/${rack.client(name).namespace}`;
     const namespaces = ["--mount", "--uts", "--ipc", "--pid", "--cgroup", "--fork", "--kill-child"];
     const [file, ...args] = [...this.#cgroup.enter, "nsenter", network, "unshare", ...namespaces];
