@@ -11,6 +11,7 @@
 
 /* The output of a job may stay open this long after its processes have ended. The background processes of a recipe line get this time too. */
 #define LINGER_MS 1000
+#define READER_CHECK_MS 100
 
 /* The jobs that have had a time limit or a wait, until they end. */
 static struct job *timed;
@@ -93,9 +94,21 @@ static void mark_ended(struct job *job, int64_t now) {
   else check_at(job, now + LINGER_MS);
 }
 
+static bool waits_for_reader(const struct job *job) {
+  return (job->out[0].file >= 0 && job->credit[0] == 0) || (job->out[1].file >= 0 && job->credit[1] == 0);
+}
+
 static void check_leftovers(struct job *job, int64_t now) {
+  const enum remaining remaining = group_remaining(job->group, job->pid);
   job->left.is_output_open = !is_drained(job);
-  if (!leftovers_settle(&job->left, group_remaining(job->group, job->pid), now)) {
+  /* A filter such as the tee of `> >(tee log)` cannot finish while a pager does not read, so that time does not count. */
+  if (remaining != REMAINS_NOTHING && !job->left.is_stopped && waits_for_reader(job)) {
+    job->left.remaining = remaining;
+    job->left.since_ms += READER_CHECK_MS;
+    check_at(job, now + READER_CHECK_MS);
+    return;
+  }
+  if (!leftovers_settle(&job->left, remaining, now)) {
     check_at(job, now + leftovers_pause_ms(&job->left, now));
     return;
   }
@@ -164,7 +177,7 @@ static bool has_unread(const struct job *job) {
 
 static void check_output(struct job *job, int64_t now) {
   job->check_ms = now + LINGER_MS;
-  if ((job->out[0].file >= 0 && job->credit[0] == 0) || (job->out[1].file >= 0 && job->credit[1] == 0)) return;
+  if (waits_for_reader(job)) return;
   if (!job->killed) {
     job->killed = true;
     group_kill(job->group);

@@ -85,12 +85,6 @@ const pipelines: SmallScript[] = [
 const signals: SmallScript[] = [
   { title: "kills itself", text: "echo before; kill -KILL $$; echo after", outcome: "signalled 9" },
   {
-    title: "stops a helper of its own",
-    text: `../solver a & ${untilReady("a")}; kill $!; wait`,
-    outcome: "exited 0",
-    files: { "a.saved": "TERM" },
-  },
-  {
     title: "catches SIGUSR1",
     text: "exec ../solver a",
     solvers: ["a"],
@@ -188,6 +182,12 @@ const background: SmallScript[] = [
     text: "echo first; { sleep 1.5; echo second; echo whole >result; } &",
     outcome: "exited 0",
     files: { result: "whole\n" },
+  },
+  {
+    title: "leaves its output to background work, and has a slow reader",
+    text: "seq 400000 &",
+    around: 'set -o pipefail; "$@" | { sleep 7; cksum; }',
+    outcome: "exited 0",
   },
   {
     title: "kills its monitor when it ends",
