@@ -122,6 +122,8 @@ const pairsWithImages = /^test\/interop\/(?:either-head|foreign-files|slurm-take
 function testJob(name: string, suite: Omit<Job, "name">, long: boolean): Job {
   const job: Job = { name, ...suite, ...(long ? { long, timeoutMinutes: longTimeoutMinutes } : {}) };
   if (name === arm64.test) job.needs = [...job.needs, ...arm64.jobs.map((each) => each.name)];
+  // The machines of a short test wait for each other often enough to leave room for a small file.
+  if (job.cores === 2 && !long) job.cores = 1.5;
   if (name.startsWith(pairFaults)) job.cores = 1;
   if (name.startsWith(slurmInNamespaces)) job.cores = 0.5;
   if (long && pairsWithImages.test(name)) job.needs = imageNames;

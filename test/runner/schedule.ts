@@ -38,10 +38,16 @@ function fitsWhileIdle(job: Job, running: readonly Job[], cores: number): boolea
   return coresOf(all) <= cores * overbooking && (job.step !== "boots" || coresOf(boots) <= cores);
 }
 
+/** Returns true if a job fits now, and the waiting one can still start as soon as the jobs of its own size have ended. */
+function mayOvertake(job: Job, waiting: Job, running: readonly Job[], cores: number): boolean {
+  const smaller = running.filter((each) => each.cores < waiting.cores);
+  return coresOf([...running, job]) <= cores && coresOf([...smaller, job, waiting]) <= cores;
+}
+
 /**
  * Runs the jobs in order, as many at once as the cores allow. A job whose prerequisites are still running is passed
  * over; one whose prerequisite failed fails without running. A job that needs more cores than there are runs alone.
- * Each time the processor is idle, one job starts beyond the number of cores.
+ * Smaller jobs use the cores that are left while a larger one waits. Each time the processor is idle, one job starts beyond the number of cores.
  */
 export async function runJobs(jobs: readonly Job[], scheduling: Scheduling): Promise<Outcome[]> {
   const waiting = new Set(jobs);
@@ -57,11 +63,17 @@ export async function runJobs(jobs: readonly Job[], scheduling: Scheduling): Pro
   let idle: Promise<void> | undefined;
   let isIdle = false;
   for (;;) {
+    let overtaken: Job | undefined;
     for (const job of scheduling.signal.aborted ? [] : waiting) {
       if (!job.needs.every((name) => outcomes.has(name))) continue;
+      if (overtaken !== undefined && !mayOvertake(job, overtaken, [...running.keys()], scheduling.cores))
+        continue;
       const busy = coresOf([...running.keys()]);
       if (busy > 0 && busy + job.cores > scheduling.cores) {
-        if (!isIdle) break;
+        if (!isIdle) {
+          overtaken = job;
+          continue;
+        }
         if (!fitsWhileIdle(job, [...running.keys()], scheduling.cores)) {
           // Smaller jobs may overtake only while one of this size runs. Otherwise they would keep it waiting until the end.
           if ([...running.keys()].some(({ cores }) => cores >= job.cores)) continue;

@@ -16,7 +16,7 @@ const below = (folder: string, ...names: string[]): string[] => names.map((name)
 const subjects = {
   boot: {
     tests:
-      "{one-node,busybox,busybox-node,grub,pxelinux,plain-pxe,secure-boot,local-disk*,boot-once*,*initrd*,disk-root,rack-cache*,tls-boot,tagged-vlan,first-day,why-traces,path-checks,broken-racks,first-month}",
+      "{one-node,busybox,busybox-node,grub,pxelinux,plain-pxe,secure-boot,local-disk*,boot-once*,*initrd*,disk-root,rack-cache*,tls-boot,tagged-vlan,first-day,why-traces,path-checks,broken-racks*,first-month}",
     sources: [
       ...below("server/netboot", "boot", "caches", "diagnosis", "http", "tracker", "wire"),
       ...below("server/admin", "packets", "path-checks"),

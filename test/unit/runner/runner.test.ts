@@ -294,3 +294,21 @@ test("labs use KVM only in listed files that exist, and long scenarios in the sh
   assert.equal(acceleratorFor("test/boot/two-heads.full.test.ts", false), "tcg");
   for (const file of kvmFiles) assert.ok(existsSync(join(import.meta.dirname, "../../..", file)), file);
 });
+
+test("a small job uses the room beside a boot, and never delays the next boot", async () => {
+  const ends = new Map();
+  const run = (of: Job) => new Promise((resolve) => ends.set(of.name, () => resolve(outcome(of))));
+  const jobs = [job("boot 1", 1.5), job("boot 2", 1.5), job("medium"), job("a", 0.5), job("b", 0.5)];
+  const all = runJobs(jobs, { cores: 2, run, signal, onOutcome: () => undefined });
+  const startedAfter = async (...names: string[]) => {
+    for (const name of names) ends.get(name)();
+    await nextTurn();
+    return [...ends.keys()].join(", ");
+  };
+  assert.equal(await startedAfter(), "boot 1, a");
+  assert.equal(await startedAfter("boot 1"), "boot 1, a, boot 2");
+  assert.equal(await startedAfter("a"), "boot 1, a, boot 2, b");
+  await startedAfter("boot 2", "b");
+  await startedAfter("medium");
+  await all;
+});
