@@ -310,10 +310,11 @@ describe("work that was started on the head", timeLimit(300), () => {
     const [ended, gate] = [join(place, "ended"), join(place, "read")];
     const job = shell(`mexec -N -n n001 sh -c 'head -c 150000 /dev/zero; touch ${ended}' |
       { until [ -e ${gate} ]; do sleep 0.2; done; wc -c; }`);
-    await until(
-      "the job's end",
-      async () => existsSync(ended) && (await run("mps", "--json")).stdout.trim() === "[]",
-    );
+    // The job's home lists it from the end of its program until its client has written the output.
+    await until("the job's end", async () => {
+      const jobs = JSON.parse((await run("mps", "--json")).stdout) as { node: string }[];
+      return existsSync(ended) && jobs.every(({ node }) => node !== "n001");
+    });
     await head.stop();
     writeFileSync(gate, "");
     const { stdout, stderr } = await job;
