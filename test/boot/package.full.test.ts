@@ -123,9 +123,7 @@ test("the node keeps its root during an upgrade", limit, async () => {
 
 test("systemd restarts a killed head while the kernel's NFS server keeps serving", limit, async () => {
   // From here on, the head runs the NFS server and nfsdcld itself.
-  // nfsdcld 2.8.3 can loop on its pipe when the server stops, which starves an emulated machine.
-  await head(`systemctl stop provision; systemctl disable --now nfs-server; systemctl stop nfsdcld
-    systemctl start provision`);
+  await head("systemctl stop provision; systemctl disable --now nfs-server; systemctl start provision");
   await waitForHead();
   await crash("rpc.mountd");
 });

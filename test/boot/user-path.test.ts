@@ -37,7 +37,11 @@ test("a writing job goes on while the head restarts", limit, async () => {
 });
 
 test("the job goes on while the NFS service restarts", limit, async () => {
+  const recorder = await head.run("pgrep -x nfsdcld");
   await head.run("systemctl restart nfs-server");
+  // The old daemon could loop on its closed pipe. The kernel would then forget the node, and refuse its lock.
+  assert.notEqual(await head.run("pgrep -x nfsdcld"), recorder);
+  assert.match(await head.run("dmesg | grep 'client tracking' | tail -n 1"), /Using nfsdcld/);
   await work.check();
   await work.finish();
 });

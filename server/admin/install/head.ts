@@ -55,6 +55,18 @@ const nfsDropInText = `# Written by provision install. The kernel accepts a node
 ExecStartPre=-/bin/sh -c '${lookUpCommand().args.at(-1)}'
 `;
 
+const recorderDropIn = `${dirname(localUnit)}/nfsdcld.service.d/provision.conf`;
+
+const recorderDropInText = `# Written by provision install. NFS clients lose their locks unless nfsdcld answers within 1 s of the server's start.
+[Unit]
+# A daemon that outlives the server can loop on the closed pipe, and then misses that start.
+PartOf=nfs-server.service
+
+[Service]
+# The daemon forks before it has opened its database and watches for the pipe.
+ExecStartPost=-/usr/bin/timeout 30 /bin/sh -c 'until ls -l /proc/\${MAINPID}/fd | grep -q inotify; do sleep 0.1; done'
+`;
+
 const commonChanges: readonly Change[] = [
   { type: "group", name: "provision" },
   { type: "file", path: sysctlFile, content: sysctlText },
@@ -62,6 +74,7 @@ const commonChanges: readonly Change[] = [
   { type: "directory", path: dirname(exportsFile) },
   { type: "directory", path: dirname(tuningFile) },
   { type: "file", path: nfsDropIn, content: nfsDropInText },
+  { type: "file", path: recorderDropIn, content: recorderDropInText },
 ];
 
 /** Installs the head, or updates an installation of any kind to this one. */

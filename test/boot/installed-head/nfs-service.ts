@@ -11,7 +11,7 @@ export const nfsService: Steps = {
     // The pause is longer than the interval of the head's checks. The unit's ExecStopPost= then removes all exports.
     await head.run(`directory=/run/systemd/system/nfs-server.service.d; mkdir -p $directory
       printf '[Service]\\nExecStop=/bin/sleep 40\\nTimeoutStopSec=200\\n' >$directory/pause.conf; systemctl daemon-reload
-      systemctl restart nfs-mountd nfs-server nfsdcld
+      systemctl restart nfs-mountd nfs-server
       rm $directory/pause.conf; systemctl daemon-reload`);
   },
 
@@ -21,7 +21,7 @@ export const nfsService: Steps = {
       `mkdir /srv/office; echo '/srv/office ${siteAddress}(rw,sync,no_subtree_check)' >>/etc/exports; exportfs -ra`,
     );
     await connect();
-    await head.run("systemctl stop nfs-server nfsdcld; sleep 50");
+    await head.run("systemctl stop nfs-server; sleep 50");
     const status = await head.run("! provision status 2>&1");
     const threads = await head.run("cat /proc/fs/nfsd/threads");
     await head.run("systemctl start nfs-server");

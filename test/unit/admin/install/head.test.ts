@@ -64,6 +64,7 @@ test("the package removes what would shadow it, and the service stays enabled", 
       "/etc/sysctl.d/30-provision.conf",
       enabled,
       "/etc/systemd/system/nfs-server.service.d/provision.conf",
+      "/etc/systemd/system/nfsdcld.service.d/provision.conf",
     ]);
     assert.equal(readlinkSync(system.file(enabled)), "/usr/lib/systemd/system/provision.service");
   }
