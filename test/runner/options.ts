@@ -41,7 +41,7 @@ On a slow machine, set PROVISION_TEST_TIME_FACTOR to a number that multiplies th
 Examples:
   scripts/test dhcp
   scripts/test --subject storage
-  scripts/test --full cabinet
+  scripts/test --full busybox
   scripts/test --outdated --subject nfs
 
 Exit status: 0 all passed, 1 something failed, 2 wrong usage, 130 interrupted.`;

@@ -70,19 +70,19 @@ test("the sources of the subjects exist, and include every folder of the product
 
 test("a subject runs only its own files, with their long scenarios, and a pattern narrows it", () => {
   const long = longOnes("--subject", "storage");
-  assert.ok(long.includes("cabinet") && long.includes("disk-root.full") && !long.includes("rack"));
+  assert.ok(long.includes("cabinet.full") && long.includes("disk-root.full") && !long.includes("rack"));
   assert.equal(filesOf("--subject", "storage").length, long.length);
-  assert.deepEqual(longOnes("--subject", "storage", "cabinet"), ["cabinet", "whole-cabinet.full"]);
+  assert.deepEqual(longOnes("--subject", "storage", "cabinet"), ["cabinet.full", "whole-cabinet.full"]);
 });
 
 test("a pattern reaches the short files, and long ones only if it matches nothing else", () => {
-  assert.deepEqual(filesOf("boot/**/*cabinet*"), ["test/boot/one-core/cabinet.test.ts"]);
+  assert.deepEqual(filesOf("boot/**/busybox*"), ["test/boot/busybox.test.ts"]);
   assert.deepEqual(longOnes("whole-cabinet"), ["whole-cabinet.full"]);
   assert.deepEqual(longOnes("boot/build-tools"), ["build-tools.full"]);
 });
 
 test("with --full, a pattern reaches short and long tests", () => {
-  assert.deepEqual(longOnes("--full", "cabinet"), ["manual-cabinet.full", "cabinet", "whole-cabinet.full"]);
+  assert.deepEqual(longOnes("--full", "boot/**/busybox*"), ["busybox", "busybox-node.full"]);
 });
 
 test("unknown subjects, conflicting levels and invalid factors are refused", () => {

@@ -29,13 +29,11 @@ import {
   namespaceInode,
   tracesOf,
 } from "../../support/lab/boot-lab.ts";
-import { fullRun, longTest } from "../../support/general/long-test.ts";
 import { timeLimit } from "../../support/general/time-limit.ts";
 
 /**
  * n001 of the original cabinet, from its cluster file, with small disks and a fourth disk that holds a foreign file system.
- * Each test continues from the state that the previous one left. CI boots it once; `--full` boots it from each
- * of its NICs in turn, and adds n009, which has no disks.
+ * It boots from each of its NICs in turn, beside n009, which has no disks. Each test continues from the state that the previous one left.
  */
 const { name, lab, on, json, provision, status, paths, nodeOf, eventsOf, why } = bootLab();
 const machine = machineBefore();
@@ -83,13 +81,13 @@ let foreign = "";
 
 before(async () => {
   writeFileSync(description, smallCabinet());
-  const words = ["--nodes", fullRun ? "n001,n009" : "n001", "--image-store", imageStore, "--no-wait"];
+  const words = ["--nodes", "n001,n009", "--image-store", imageStore, "--no-wait"];
   expectSuccess(await lab("up", description, ...words), ["lab up"]);
   inode = namespaceInode(paths);
   expectSuccess(await lab("power", "n001", "off"), ["power off"]);
   await execa("mkfs.ext4", ["-q", "-F", "-L", "precious", file(4)]);
   foreign = sha256(file(4));
-  await restart(fullRun ? "zn2" : "zn1");
+  await restart("zn2");
 }, timeLimit(120));
 
 after(async () => {
@@ -216,7 +214,7 @@ test("while storage setup delays the boot, why says so", timeLimit(720), async (
   assert.equal(answer.phase, "root");
 });
 
-longTest("power goes while the arrays are being made", timeLimit(300), async () => {
+test("power goes while the arrays are being made", timeLimit(300), async () => {
   await eventually(
     "a disk is claimed",
     250,
@@ -245,7 +243,7 @@ async function assertNetwork({ name: node, macs, ip }: NodeResponse): Promise<vo
   assert.deepEqual((await on(node, networkScript)).split("\n"), [...macs, macs[0], ...bond], node);
 }
 
-longTest("a node without disks comes up as the cluster file describes it", withBoot, async () => {
+test("a node without disks comes up as the cluster file describes it", withBoot, async () => {
   const plain = await eventually(
     "n009 is up",
     bootSeconds,
@@ -501,7 +499,7 @@ test("a copy goes on while the active link is cut, and then the next", timeLimit
 
 let sums = "";
 
-longTest(
+test(
   "files survive a power cut; the disk that may be wiped now is, once, and is used; a port that is not there is told of",
   withBoot,
   async () => {
@@ -525,7 +523,7 @@ longTest(
   },
 );
 
-longTest("a disk is pulled: the head reports it, and the data is still there", timeLimit(400), async () => {
+test("a disk is pulled: the head reports it, and the data is still there", timeLimit(400), async () => {
   await stateReached("safe 5 clean", 120);
   expectSuccess(await lab("pull-disk", "n001", "disk2"), ["pull-disk"]);
   await on("n001", "echo more >/data/more; sync");
@@ -538,7 +536,7 @@ longTest("a disk is pulled: the head reports it, and the data is still there", t
   );
 });
 
-longTest("a new disk in its place is rebuilt, with a power cut in the middle", withBoot, async () => {
+test("a new disk in its place is rebuilt, with a power cut in the middle", withBoot, async () => {
   await on("n001", "echo 300 | tee /proc/sys/dev/raid/speed_limit_min /proc/sys/dev/raid/speed_limit_max");
   expectSuccess(await lab("insert-disk", "n001", "disk2", "--blank"), ["insert-disk"]);
   await stateReached("safe 5 rebuilding", setupSeconds);
@@ -557,30 +555,26 @@ longTest("a new disk in its place is rebuilt, with a power cut in the middle", w
   );
 });
 
-longTest(
-  "a disk that was pulled comes back as it was, and is left alone, as it is out of date",
-  {},
-  async () => {
-    expectSuccess(await lab("pull-disk", "n001", "disk3"), ["pull-disk"]);
-    await stateReached("safe 5 degraded", 120);
-    const before = sha256(file(3));
-    expectSuccess(await lab("insert-disk", "n001", "disk3"), ["insert-disk"]);
-    await eventually(
-      "the head says why it is left alone",
-      setupSeconds,
-      async () => /serial LAB001D03G01.*out of date/.test(JSON.stringify(await why("n001"))) || undefined,
-      story,
-    );
-    assert.equal(sha256(file(3)), before);
-  },
-);
+test("a disk that was pulled comes back as it was, and is left alone, as it is out of date", async () => {
+  expectSuccess(await lab("pull-disk", "n001", "disk3"), ["pull-disk"]);
+  await stateReached("safe 5 degraded", 120);
+  const before = sha256(file(3));
+  expectSuccess(await lab("insert-disk", "n001", "disk3"), ["insert-disk"]);
+  await eventually(
+    "the head says why it is left alone",
+    setupSeconds,
+    async () => /serial LAB001D03G01.*out of date/.test(JSON.stringify(await why("n001"))) || undefined,
+    story,
+  );
+  assert.equal(sha256(file(3)), before);
+});
 
-longTest("it begins to boot by the first port of its card", timeLimit(120), async () => {
+test("it begins to boot by the first port of its card", timeLimit(120), async () => {
   await restart("zn0");
   await reached("overlay", 90);
 });
 
-longTest(
+test(
   "a description that leads nowhere does not keep the node down: it comes up by the port that booted",
   timeLimit(400),
   async (t) => {
