@@ -274,9 +274,9 @@ export function programsLink({ socket }: Pick<HeadPaths, "socket">): string {
 
 /** Returns the files with the job records and the job IDs of the head's agent, and their drafts. They belong to one boot of one machine. */
 export function ledgerFiles({ socket }: Pick<HeadPaths, "socket">): string[] {
-  return ["records", "records.new", "ids", "ids.new"].map((name) =>
-    resolve(dirname(socket), `agent.sock.${name}`),
-  );
+  return ["records", "records.arrivals", "ids"]
+    .flatMap((name) => [name, `${name}.new`])
+    .map((name) => resolve(dirname(socket), `agent.sock.${name}`));
 }
 
 /** The names beside the configuration file that the head reads. All are needed. */

@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, relative } from "node:path";
+import { basename, join, relative } from "node:path";
 import type { TestContext } from "node:test";
 import {
   slurmRuntimeArea,
@@ -18,7 +18,7 @@ import {
   stateSubdirectories,
 } from "../../../server/state/store/head-areas.ts";
 import { survey } from "../../../server/base/os/ownership.ts";
-import { runtimeFiles } from "../../../server/state/store/head-files.ts";
+import { ledgerFiles, runtimeFiles } from "../../../server/state/store/head-files.ts";
 import { writeCertificate } from "../general/certificates.ts";
 import { createHeadProcess } from "../head/head-process.ts";
 import { createRack, type Rack } from "../network/netns.ts";
@@ -138,7 +138,8 @@ export async function movingHead(t: TestContext, imageStore: string, slurmConf?:
 
     /** Returns the files of the running head that the table of the head's files does not list. */
     unlistedFiles: (): string[] => {
-      const known = Object.values(runtimeFiles).flat();
+      const ledger = ledgerFiles({ socket: join(runtime, "api.sock") }).map((path) => basename(path));
+      const known = [...Object.values(runtimeFiles).flat(), ...ledger];
       return [
         ...[stateRoot(state), ...stateSubdirectories.map((name) => stateArea(join(state, name)))]
           .flatMap((area) => survey(area).foreign)
