@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { chooseForBudget } from "./budget.ts";
+import { chooseForBudget, type TimedJob } from "./budget.ts";
 import type { LongTest } from "./long-tests.ts";
 import type { Options } from "./options.ts";
 import { type Job, planLongRun, planRun } from "./plan.ts";
@@ -25,6 +25,17 @@ function budgetedAfter(jobs: readonly Job[], longTests: readonly LongTest[], com
   return [...images, ...chosen].map((job) => Object.assign({}, job, { needs: job.needs.filter(isNew) }));
 }
 
+/** On a machine of half the usual speed, CI has no time for these labs beside the user's path. */
+const sharedLabs = new Set(["test/boot/rack.test.ts", "test/boot/busybox.test.ts"]);
+
+/** A lab starts only if this much time is left before the deadline. */
+const labSeconds = 900;
+
+function withDeadline(job: Job): Job | TimedJob {
+  if (job.long === true || !sharedLabs.has(job.name)) return job;
+  return { ...job, hasDeadline: true, seconds: labSeconds, needs: [] };
+}
+
 /** Returns what a run with these options does. */
 export function agendaOf(
   files: readonly string[],
@@ -39,6 +50,6 @@ export function agendaOf(
       .filter((name) => longTests.some(({ file, isOutdated }) => file === name && isOutdated));
     return { jobs: planLongRun(outdated), budgeted: [], unmatched };
   }
-  const hasBudget = options.level === "ci" && options.patterns.length === 0;
-  return { jobs, budgeted: hasBudget ? budgetedAfter(jobs, longTests, commit) : [], unmatched };
+  if (options.level !== "ci" || options.patterns.length > 0) return { jobs, budgeted: [], unmatched };
+  return { jobs: jobs.map(withDeadline), budgeted: budgetedAfter(jobs, longTests, commit), unmatched };
 }

@@ -13,6 +13,13 @@ export function budgetMsAfter(spentMs: number): number {
   return Math.round(Math.max(0, Math.min(budgetMinutes * 60_000, ciMinutes * 60_000 - spentMs)));
 }
 
+/** CI is stopped after 90 minutes, which also include its set-up. Only a slow machine reaches this deadline. */
+const bootDeadlineMinutes = 75;
+
+export function bootMsAfter(spentMs: number): number {
+  return Math.round(Math.max(0, bootDeadlineMinutes * 60_000 - spentMs));
+}
+
 /** The plan assumes the same cores everywhere, so that every machine makes the same choice. */
 const plannedCores = 2;
 

@@ -12,6 +12,8 @@ export type Job = {
   files?: readonly string[];
   /** Set if the file also runs its long scenarios. */
   long?: boolean;
+  /** Set for a boot that CI runs after the other short tests, and only until its deadline. */
+  hasDeadline?: boolean;
   /** Processor cores that it keeps busy. */
   cores: number;
   /** Names of the jobs that must pass first. */

@@ -55,7 +55,7 @@ export function causeOf({ output }: Outcome): string[] {
 const withCause = ({ job }: Outcome, cause: readonly string[]): string[] =>
   [`  ${job.name}`].concat(cause.map((line) => `    ${line}`));
 
-/** Returns the time of each step, the ten slowest jobs, the notes, the flaky and the failed jobs and, as the last line, the counts. */
+/** Returns the time of each step, the ten slowest jobs, the notes, the skipped, the flaky and the failed jobs and, as the last line, the counts. */
 export function summaryText(outcomes: readonly Outcome[], notes: readonly string[] = []): string {
   const steps = [...Map.groupBy(outcomes, ({ job }) => job.step)].map(
     ([step, some]) => `${seconds(runningMs(some))}  ${step}: ${countsText(total(some))}`,
@@ -72,10 +72,14 @@ export function summaryText(outcomes: readonly Outcome[], notes: readonly string
       ? withCause(outcome, outcome.firstFailure)
       : [],
   );
+  const skipped = outcomes.flatMap(({ job, skipReason }) =>
+    skipReason === undefined ? [] : `  ${job.name}`,
+  );
   return [
     ["", "Steps (they overlap):", ...steps],
     ["", "Slowest:", ...slowest],
     notes.length === 0 ? [] : ["", ...notes],
+    skipped.length === 0 ? [] : ["", "Not run to their end, for lack of time:", ...skipped],
     flaky.length === 0 ? [] : ["", "Flaky (failed, then passed alone):", ...flaky],
     failures.length === 0 ? [] : ["", "Failed:", ...failures],
     ["", `${seconds(runningMs(outcomes))}  in total`, countsText(total(outcomes))],

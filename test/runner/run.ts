@@ -1,7 +1,7 @@
 import { availableParallelism } from "node:os";
 import { cachedCompilerEnv } from "../support/jobs/cached-compiler.ts";
 import { acceleratorFor } from "./accelerator.ts";
-import { budgetMsAfter, withinBudget } from "./budget.ts";
+import { bootMsAfter, budgetMsAfter, withinBudget } from "./budget.ts";
 import { execute } from "./execute.ts";
 import { untilIdle } from "./idle.ts";
 import { inputDigest, readSources, type Sources } from "./inputs.ts";
@@ -59,7 +59,10 @@ async function runAndRecord(
   return outcome;
 }
 
-/** Runs the jobs, and then the budgeted ones, unless the run has already failed. `earlier` has the outcomes of the run that this one continues. */
+/**
+ * Runs the jobs, then those with a deadline, and then the budgeted ones. A group does not start after a failure.
+ * `earlier` has the outcomes of the run that this one continues.
+ */
 export async function runAll(
   jobs: readonly Job[],
   { budgeted, earlier }: { budgeted: readonly Job[]; earlier: readonly Outcome[] },
@@ -88,14 +91,26 @@ export async function runAll(
       signal,
     );
   };
-  const outcomes = await runGroup(jobs, {
-    run: (job) => runAndRecord(job, record, signal),
-    // Long scenarios wait for time-outs most of the time.
-    ...(jobs.some(({ long }) => long === true) ? { untilIdle } : {}),
-  });
-  if (budgeted.length === 0 || signal.aborted || hasFailure(outcomes)) return outcomes;
-  const budgetMs = budgetMsAfter(runningMs([...earlier, ...outcomes]));
-  console.log(`Long tests within ${Math.round(budgetMs / 60_000)} minutes:`);
-  const run = withinBudget(budgetMs, (job, end) => runAndRecord(job, record, AbortSignal.any([signal, end])));
-  return [...outcomes, ...(await runGroup(budgeted, { run }))];
+  const outcomes = await runGroup(
+    jobs.filter(({ hasDeadline }) => hasDeadline !== true),
+    {
+      run: (job) => runAndRecord(job, record, signal),
+      // Long scenarios wait for time-outs most of the time.
+      ...(jobs.some(({ long }) => long === true) ? { untilIdle } : {}),
+    },
+  );
+  const limited = [
+    { title: "Shared labs", group: jobs.filter(({ hasDeadline }) => hasDeadline), msAfter: bootMsAfter },
+    { title: "Long tests", group: budgeted, msAfter: budgetMsAfter },
+  ];
+  for (const { title, group, msAfter } of limited) {
+    if (group.length === 0 || signal.aborted || hasFailure(outcomes)) continue;
+    const limitMs = msAfter(runningMs([...earlier, ...outcomes]));
+    console.log(`${title} within ${Math.round(limitMs / 60_000)} minutes:`);
+    const run = withinBudget(limitMs, (job, end) =>
+      runAndRecord(job, record, AbortSignal.any([signal, end])),
+    );
+    outcomes.push(...(await runGroup(group, { run })));
+  }
+  return outcomes;
 }

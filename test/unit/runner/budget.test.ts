@@ -7,7 +7,8 @@ import { agendaOf } from "../../runner/agenda.ts";
 import { budgetMsAfter, chooseForBudget, longTestNotes, withinBudget } from "../../runner/budget.ts";
 import { execute } from "../../runner/execute.ts";
 import { parseOptions } from "../../runner/options.ts";
-import { outcomeText } from "../../runner/report.ts";
+import { outcomeText, summaryText } from "../../runner/report.ts";
+import { runAll } from "../../runner/run.ts";
 import { temporaryDirectory } from "../../support/general/temporary.ts";
 import { until } from "../../support/general/until.ts";
 
@@ -65,6 +66,36 @@ test("only --ci without a pattern has a budget, whose tests wait for no image th
   assert.deepEqual(budgeted("--ci", "--subject", "nodes"), [[files[0], true, []]]);
   for (const args of [[], ["--full"], ["--outdated"], ["--ci", "rack"]])
     assert.deepEqual(budgeted(...args), []);
+});
+
+test("in CI, only the shared labs have a deadline", () => {
+  const files = ["boot/rack", "boot/user-path", "boot/one-core/one-node", "interop/ssh"].map(
+    (name) => `test/${name}.test.ts`,
+  );
+  const withDeadline = (...args: string[]) =>
+    agendaOf(files, parseOptions(args, {}), [], "commit")
+      .jobs.filter(({ hasDeadline }) => hasDeadline)
+      .map(({ name, needs }) => [name, needs]);
+  assert.deepEqual(withDeadline("--ci"), [[files[0], []]]);
+  for (const args of [[], ["--full"], ["rack"], ["--ci", "rack"], ["--ci", "--subject", "nodes"]])
+    assert.deepEqual(withDeadline(...args), []);
+});
+
+test("a job with a deadline runs last, unless the run is late, and the summary then names it", async (t) => {
+  t.mock.method(console, "log", () => undefined);
+  const job = { name: "short", step: "checks", command: ["true"], cores: 1, needs: [] };
+  const jobs = [{ ...job, name: "lab", hasDeadline: true, seconds: 900 }, job];
+  const runAfter = (minutes: number) => {
+    const earlier = [
+      { job, passed: 1, failed: 0, skipped: 0, startMs: 0, endMs: minutes * 60_000, output: "" },
+    ];
+    return runAll(jobs, { budgeted: [], earlier }, parseOptions(["--ci"], {}), undefined, t.signal);
+  };
+  const results = (outcomes) => outcomes.map((each) => `${each.job.name} ${each.passed} ${each.skipped}`);
+  assert.deepEqual(results(await runAfter(40)), ["short 1 0", "lab 1 0"]);
+  const late = await runAfter(65);
+  assert.deepEqual(results(late), ["short 1 0", "lab 0 1"]);
+  assert.match(summaryText(late), /for lack of time:\n {2}lab\n/);
 });
 
 test("on a slow machine, the budget stops what runs and starts nothing that would not fit", async (t) => {
